@@ -12,11 +12,10 @@
 #include "broker/node/quorum/relocation.h"
 #include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/disks/directory.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/base/quote.h"
 #include "replication/log/dir/copies.h"
 #include "replication/log/dir/offline.h"
-
-enum { LEVEL_WAIT_MS = 2000 }; /* the first peer that is heard may lag too */
 
 enum phase { SURVEYING, OPENING, RUNNING, CLOSING, ENDED };
 
@@ -45,8 +44,6 @@ struct node_directories {
         struct node_roster_entry from; /* from.path is borrowed */
         struct dir_meta identity;
     } relocation; /* of the metadata log */
-    uint64_t
-        below_level_ms; /* since when the cluster is known to be below level 8; 0 = it is not */
     node_directories_fn *opened;
     void (*closed)(struct node *n);
 };
@@ -118,17 +115,6 @@ static void record(struct node_directories *all, struct slot *s, uint64_t now_ms
         s->survey.replaced = false;
         log_dir_remove_file(d->store, META_DIRECTORY_REPLACE_FILE);
     }
-}
-
-static bool is_below_level(struct node_directories *all, uint64_t now_ms)
-{
-    struct node *n = all->node;
-    if (n->cluster_id == NULL || meta_image_cluster_id(n->image) == NULL ||
-        !node_image_is(n, NODE_IMAGE_NEWEST))
-        all->below_level_ms = 0;
-    else if (all->below_level_ms == 0)
-        all->below_level_ms = now_ms;
-    return all->below_level_ms != 0 && now_ms >= all->below_level_ms + LEVEL_WAIT_MS;
 }
 
 /* ---- opening ---- */
@@ -460,37 +446,34 @@ void node_directories_open(struct node *n, node_directories_fn *opened)
 
 /* ---- running and closing ---- */
 
-const char *node_directories_tick(struct node *n, uint64_t now_ms)
+void node_directories_tick(struct node *n, uint64_t now_ms)
 {
     struct node_directories *all = n->directories;
     if (all->phase != RUNNING) {
         advance(all);
-        return NULL;
+        return;
     }
-    bool has_level = n->dirs_count == 1 || meta_kvorum_at_least(n->image, META_KVORUM_V8);
+    /* The release that wrote these directories must still open them while the level is its own. */
+    const int16_t stored = meta_kvorum_stored(n->image);
+    bool has_level = n->dirs_count == 1 || stored >= META_KVORUM_V8;
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         if (d->state != NODE_DIR_ONLINE)
             continue;
-        if (meta_kvorum_at_least(n->image, META_KVORUM_V14))
+        if (stored >= META_KVORUM_V14)
             log_dir_raise_version(d->store, LOG_DIR_V5);
-        else if (meta_kvorum_at_least(n->image, META_KVORUM_V13))
+        else if (stored >= META_KVORUM_V13)
             log_dir_raise_version(d->store, LOG_DIR_V4);
-        else if (meta_kvorum_at_least(n->image, META_KVORUM_V12))
+        else if (stored >= META_KVORUM_V12)
             log_dir_raise_version(d->store, LOG_DIR_V3);
-        else if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
+        else if (stored >= META_KVORUM_V2)
             log_dir_raise_version(d->store, LOG_DIR_V2);
-        if (meta_kvorum_at_least(n->image, META_KVORUM_V9))
+        if (stored >= META_KVORUM_V9)
             log_dir_enable_copies(d->store);
         (void)log_dir_due(d->store, now_ms);
         log_dir_space_tick(d->store, now_ms);
         if (has_level && n->cluster_id != NULL)
             record(all, slot_of(d), now_ms);
     }
-    if (has_level || n->state != NODE_JOINING || !is_below_level(all, now_ms))
-        return NULL;
-    return "several log directories and a separate metadata.log.dir need kvorum.version 8. Start "
-           "this node with its former directory alone, finish the upgrade with kvorum feature "
-           "upgrade, and then add the others";
 }
 
 static void on_closed(void *arg, int result)

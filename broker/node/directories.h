@@ -9,8 +9,7 @@
  * and the partitions are being recovered. Otherwise it takes the reason. */
 typedef void node_directories_fn(struct node *n, int result, char *reason);
 void node_directories_open(struct node *n, node_directories_fn *opened);
-/* Returns NULL, or once the reason why the node must stop. That string is static. */
-const char *node_directories_tick(struct node *n, uint64_t now_ms);
+void node_directories_tick(struct node *n, uint64_t now_ms);
 /* Call when all logs are closed. done does not wait for a directory that has failed. */
 void node_directories_close(struct node *n, void (*done)(struct node *n));
 /* Only when the environment delivers no more events. */

@@ -93,6 +93,7 @@ node_lib = static_library('node', files(
     'peer/admission.c',
     'peer/certificates.c',
     'peer/discovery.c',
+    'peer/floor.c',
     'peer/frame.c',
     'peer/handshake.c',
     'peer/hello.c',

@@ -236,20 +236,6 @@ static void make_room_for_state(struct node *n, uint64_t now_ms)
     log_cache_set_limit(n->cache, node_share_bytes(&n->config, NODE_SHARE_CACHE, used));
 }
 
-static void exit_refused(void *arg)
-{
-    struct node *n = arg;
-    kb_env_exit(n->env, 2, n->process->fail_reason);
-}
-
-/* A clean stop, so that the start with the former settings has nothing to recover. */
-static void refuse_to_run(struct node *n, const char *reason)
-{
-    kb_log_error("node", "event=start_refused node=%d why=\"%s\"", n->config.node_id, reason);
-    n->process->fail_reason = kb_strdup(reason);
-    node_stop(n, 0, exit_refused, n);
-}
-
 static void on_tick(void *arg)
 {
     struct node *n = arg;
@@ -280,9 +266,7 @@ static void on_tick(void *arg)
     node_holds_tick(n, now_ms);
     node_clients_tick(n, now_ms);
     node_token_roles_tick(n, now_ms);
-    const char *refusal = node_directories_tick(n, now_ms);
-    if (refusal != NULL)
-        refuse_to_run(n, refusal);
+    node_directories_tick(n, now_ms);
 }
 
 /* ---- start

@@ -3,7 +3,7 @@
  * hashes: a collision only makes a topic start at a higher epoch. */
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "coordinator/metadata/image_private.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/err.h"
@@ -44,7 +44,7 @@ void meta_deleted_topic_add(struct meta_image *image, const struct meta_topic *t
 {
     struct meta_deleted_topics *d = &image->deleted;
     /* Snapshots of the first release lack the list, so images would differ from node to node. */
-    if (!meta_kvorum_at_least(image, META_KVORUM_V2))
+    if (meta_kvorum_stored(image) < META_KVORUM_V2)
         return;
     int32_t next = meta_first_leader_epoch(image, topic->name);
     for (size_t i = 0; i < topic->partitions_count; i++) {

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "coordinator/metadata/floor.h"
 #include "coordinator/metadata/image_private.h"
 #include "coordinator/metadata/records.h"
 #include "proto/cluster/unpack.h"
@@ -21,13 +22,30 @@ const struct meta_fixed_feature meta_fixed_features[META_FIXED_FEATURE_COUNT] = 
     {"eligible.leader.replicas.version", 1},
 };
 
-int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature_id id)
+static int16_t stored_level(const struct meta_image *image, enum meta_feature_id id)
 {
     const struct meta_feature_info *info = &meta_feature_table[id];
     int16_t level = meta_image_feature_level(image, info->name);
     if (level < info->level_min)
         return info->level_min;
     return level;
+}
+
+int16_t meta_kvorum_stored(const struct meta_image *image)
+{
+    return stored_level(image, META_FEATURE_KVORUM);
+}
+
+static int16_t level_in_force(enum meta_feature_id id, int16_t stored)
+{
+    if (id == META_FEATURE_KVORUM && stored < META_KVORUM_FLOOR)
+        return META_KVORUM_FLOOR;
+    return stored;
+}
+
+int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature_id id)
+{
+    return level_in_force(id, stored_level(image, id));
 }
 
 int meta_feature_find(const char *name)
@@ -68,8 +86,13 @@ bool meta_supported_check(const struct meta_supported *s, int32_t node_id,
                           const struct meta_levels *levels, char ret_why[META_FEATURE_TEXT_SIZE])
 {
     for (int id = 0; id < META_FEATURE_COUNT; id++) {
-        if (meta_range_contains(s->range[id], levels->level[id]))
+        const int16_t level = level_in_force((enum meta_feature_id)id, levels->level[id]);
+        if (meta_range_contains(s->range[id], level))
             continue;
+        if (level != levels->level[id]) {
+            (void)snprintf(ret_why, META_FEATURE_TEXT_SIZE, META_BELOW_FLOOR_TEXT);
+            return false;
+        }
         /* The first release logs 120 characters of it. */
         (void)snprintf(ret_why, META_FEATURE_TEXT_SIZE,
                        "the cluster is finalized at %.40s=%d and node %d supports %d to %d: "

@@ -32,7 +32,7 @@ REMEDIES = {
     "dir uncordon": {
         "a cordoned directory": "recovery/test_remedies.py::test_a_cordon_of_a_directory_ends"},
     "feature upgrade": {
-        "an old feature level": "upgrade/test_first_release.py::test_rolling"},
+        "an old feature level": "upgrade/test_stored_data.py::test_stored_data"},
     "group reset": {
         "offsets beyond the end": "recovery/test_remedies.py::test_an_unclean_election_comes_after_starting_the_node_and_keeps_the_tail"},
     "group rm-offsets": {
@@ -86,7 +86,7 @@ REMEDIES = {
     "stray rm": {
         "stray logs that are restored": "recovery/test_trash.py::test_stray_logs_become_a_topic"},
     "topic alter": {
-        "replicas that an earlier restore left out": "upgrade/test_lost_replicas.py::test_lost_replicas"},
+        "replicas that an earlier restore left out": "upgrade/test_old_data.py::test_lost_replicas"},
     "topic restore": {
         "_schemas was deleted": "registry/test_store_ids.py::test_the_topic_is_deleted_and_erased",
         "a retiring node has the last copy": "recovery/test_trash_losses.py::test_the_last_copies_leave_with_a_broker",

@@ -7,9 +7,9 @@ from chart import released_chart
 from control_plane import ControlPlane, Namespace
 from installation import Installation
 from kubernetes import Kubernetes, started
-from needs import need
 from plugin.fixtures import FAILED
 from programs import KVORUM
+from releases import COMMITS, PREVIOUS, binary_of
 
 
 @pytest.fixture(scope="session")
@@ -37,21 +37,20 @@ def kubernetes():
         yield made
 
 
-def release(kubernetes, directory, ordinal, commit):
+def release(kubernetes, directory, version):
     """Returns the chart and the image of an earlier release."""
-    binary = need(f'. tests/upgrade/release.sh; release_binary "${ordinal}_RELEASE" plain "${{KVORUM_{ordinal}_RELEASE_BINARY:-}}"')
-    kubernetes.add_image(binary, f"kvorum:{commit}")
-    return released_chart(directory, commit), f"kvorum:{commit}"
+    kubernetes.add_image(binary_of(version), f"kvorum:{version}")
+    return released_chart(directory, COMMITS[version]), f"kvorum:{version}"
 
 
 @pytest.fixture(scope="session")
 def first_chart(kubernetes, tmp_path_factory):
-    return release(kubernetes, tmp_path_factory.mktemp("release"), "THIRD", "23c87794")
+    return release(kubernetes, tmp_path_factory.mktemp("release"), "0.5.0")
 
 
 @pytest.fixture(scope="session")
 def last_release(kubernetes, tmp_path_factory):
-    return release(kubernetes, tmp_path_factory.mktemp("release"), "SEVENTH", "82eb4584")
+    return release(kubernetes, tmp_path_factory.mktemp("release"), PREVIOUS)
 
 
 @pytest.fixture

@@ -149,7 +149,7 @@ def test_the_hooks_use_what_is_installed(namespace):
     for role, account in (("a", None), ("a", "kvorum"), ("b", None)):
         release.apply(serviceAccount={"create": True, "annotations": {"eks.amazonaws.com/role-arn": role}})
         assert hook("kvorum-check").get("serviceAccountName") == account
-    assert hook("kvorum-check-cluster")["containers"][0]["args"] == ["keeps-pods", "members", "health"]
+    assert hook("kvorum-check-cluster")["containers"][0]["args"] == ["keeps-pods", "level", "members", "health"]
     namespace.call("PATCH", "statefulsets/kvorum", {"spec": {"replicas": 5}})
     text = Release(namespace, release.values, "--dry-run=server").apply(updates={"requireHealthy": False})
     assert '- "keeps-pods"' not in text and text.count('- "members"') == 2

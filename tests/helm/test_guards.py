@@ -13,6 +13,7 @@ from chart import expand, render, variables_of
 from claims import claim
 from load import wait_until
 from programs import KVORUM, kvorum
+from releases import FLOOR, OLDER, PREVIOUS, binary_of
 
 DOMAIN = "default.svc.cluster.local"
 API, CONSOLE = f"kubernetes.{DOMAIN}", f"kvorum-console.{DOMAIN}"
@@ -43,12 +44,12 @@ class Pod:
     """Runs a command as process 1, with its own resolv.conf and hosts. Its node is the one that listens on `port`."""
 
     def __init__(self, directory, dns):
-        self.dir, self.dns, self.port = directory, dns, None
+        self.dir, self.dns, self.port, self.binary = directory, dns, None, KVORUM
         (directory / "resolv.conf").write_text(f"nameserver {dns.server_address[0]}\noptions timeout:1 attempts:1\n")
         (directory / "hosts").write_text(f"127.0.0.1 localhost kvorum-1.kvorum-nodes.{DOMAIN}\n")
 
     def run(self, command, env):
-        env = env | {"PATH": f"{Path(KVORUM).parent}:{os.defpath}", "KVORUM_BOOTSTRAP": f"kvorum.{DOMAIN}:{self.port}", "HOME": str(self.dir),
+        env = env | {"PATH": f"{Path(self.binary).parent}:{os.defpath}", "KVORUM_BOOTSTRAP": f"kvorum.{DOMAIN}:{self.port}", "HOME": str(self.dir),
                      "AWS_EC2_METADATA_DISABLED": "true"}
         mount = 'mount --bind resolv.conf /etc/resolv.conf; mount --bind hosts /etc/hosts; exec "$@"'
         network = ["--net"] if "check-settings" in command else []  # the check must reach no bucket
@@ -135,6 +136,24 @@ def test_a_repair_removes_no_broker_that_is_in_use(nodes, pod):
     nodes.broker(1).kill()
     assert "checks.cluster=false" in pod.sync(REPAIR | {"replicas": 4})
     assert not pod.sync({"replicas": 4, "checks": {"cluster": False}})
+
+
+def test_an_upgrade_from_below_the_floor_is_refused_unless_it_goes_to_the_previous_release(bench, pod):
+    cluster = bench.cluster(1)
+    [node], previous = cluster.brokers, binary_of(PREVIOUS)
+    pod.port = node.port
+    for binary in binary_of(OLDER[-1]), previous:
+        cluster.stop()
+        node.binary = binary
+        bench.start(cluster)
+        pod.binary = KVORUM
+        refusal = pod.sync({})
+        assert f"below {FLOOR}" in refusal and PREVIOUS in refusal and "helm uninstall" in refusal
+        pod.binary = previous
+        assert not pod.sync({})
+    assert kvorum("feature", "upgrade", f"kvorum.version={FLOOR}", "--yes", *cluster.admin_flags()).returncode == 0
+    pod.binary = KVORUM
+    assert not pod.sync({})
 
 
 def test_a_sync_does_not_replace_the_ca_of_running_nodes(pod):

@@ -14,6 +14,7 @@ from applying import acl
 from aws import Cloud
 from chart import AUTH, CHART, ODD, ROOT, TLS
 from installation import BROKERS, IMAGE, PASSWORD, QUICK, values_of_the_manual
+from load import wait_until
 from machines import HUB, NODES
 from setup_tools import create_topic_in_console
 
@@ -58,7 +59,7 @@ def test_default_values_survive_an_update_and_a_reinstallation(cluster, note):
 
 @pytest.mark.long
 @pytest.mark.timeout(1800)
-def test_upgrade_from_the_first_chart_and_rollback(first_chart, cluster, note):
+def test_upgrade_from_below_the_floor_by_uninstalling(first_chart, cluster, note):
     def versions():
         return {cluster.kubectl("exec", name, "--", "sha256sum", "/usr/bin/kvorum") for name in BROKERS}
 
@@ -68,19 +69,14 @@ def test_upgrade_from_the_first_chart_and_rollback(first_chart, cluster, note):
     cluster.apply(image=image)
     load, old = cluster.start_load(), versions()
     cluster.release.chart = CHART
-    cluster.apply(image=IMAGE)
-    cluster.check_rolled(BROKERS)
-    assert not versions() & old
-
-    status, text = cluster.release.helm("rollback", "kvorum")
-    assert status == 0, text
-    cluster.wait_for_rollout()
-    cluster.check_rolled(BROKERS)
+    assert "helm uninstall" in cluster.release.refusal(image=IMAGE)
     assert versions() == old
 
+    assert cluster.release.helm("uninstall", "kvorum")[0] == 0
+    wait_until("the pods are gone", lambda: not cluster.kubectl("get", "pods", "-l", "app.kubernetes.io/name=kvorum", "--field-selector=status.phase=Running", "-o", "name"), 300, 1)
+    cluster.apply(image=IMAGE)
+    assert not versions() & old
     cluster.kvorum("health", "--wait")
-    cluster.apply()
-    cluster.check_rolled(BROKERS)
     cluster.kvorum("feature", "upgrade", "--yes")
     note(cluster.verdict(load))
 

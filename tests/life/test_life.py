@@ -3,7 +3,6 @@ import os
 import random
 import re
 import shutil
-import subprocess
 import time
 
 import procedures as p
@@ -14,6 +13,7 @@ from hosts import Host, site
 from load import Failure
 from needs import need, need_node
 from programs import ROOT
+from releases import PREVIOUS, binary_of
 
 pytestmark = [pytest.mark.skipif(os.geteuid() != 0, reason="hosts with their own users need root"), pytest.mark.timeout(2400)]
 
@@ -57,8 +57,7 @@ def live(directory, rng, hosts, steps, company_ca):
     with site(directory, Host, hosts + sum(NEW_HOSTS.get(step, 0) for step in steps)) as (operator, machines):
         e = Estate(operator, machines)
         if p.upgrade in steps:
-            script = '. tests/lib.sh; . tests/upgrade/release.sh; release_binary "$SEVENTH_RELEASE" plain "${KVORUM_SEVENTH_RELEASE_BINARY:-}"'
-            p.put_binary(e, subprocess.check_output(["bash", "-euc", script], cwd=ROOT, text=True).strip())
+            p.put_binary(e, binary_of(PREVIOUS))
         e.set_up(hosts, company_ca)
         for done, step in enumerate(steps, 1):
             print("==", step.__name__)

@@ -48,9 +48,8 @@ mutant("flow-responses-keep-read-memory", "P54", "unsent responses stay charged 
 mutant("agree-expires-by-own-clock", "P16", "a node deletes by its own clock")
 mutant("defaults-ignore-record", "P16", "a new node deletes by its own file")
 mutant("defaults-ignore-own-file", "P16", "a replica deletes by the cluster's default although its own file keeps more")
-mutant("defaults-ignore-files-early", "P16", "before level 12, a leader deletes what another broker's file keeps")
-mutant("defaults-upgrade-drops-files", "P16", "finalizing level 12 deletes what only a broker's file kept")
-mutant("defaults-skip-unknown-file", "P16", "before the upgrade is finalized, a replica that is down has no say")
+mutant("defaults-upgrade-drops-files", "P16", "an upgrade from below level 12 deletes what only a broker's file kept",
+       "metadata_deletion", "simulated clusters are never below the floor")
 mutant("defaults-follow-one-edit", "P16", "one edited file shortens the cluster's default")
 mutant("defaults-follow-remaining-nodes", "P16", "removing a node shortens the cluster's default")
 mutant("defaults-follow-longest-file", "", "a node that joins lengthens the cluster's default")
@@ -68,7 +67,6 @@ mutant("agree-jump-holds-new-records", "", "records from after a jump of all clo
 # ---- roles
 NO_TOKENS = "simulated clients have no tokens"
 mutant("omitted-roles-accepted", "", "a token whose provider left out the roles escapes their Deny ACLs", "sasl", NO_TOKENS)
-mutant("roles-go-to-old-controller", "", "a controller that ignores roles gets a request that one of them denies", "api_authorization", NO_TOKENS)
 mutant("pattern-keeps-roles", "", "a pattern keeps the topics of a member's former roles", "groups_consumer", NO_TOKENS)
 
 # ---- checksums
@@ -109,8 +107,6 @@ mutant("emptied-replica-stays-eligible", "P42", "a replica stays in the ISR when
        "metadata_directories", "from kvorum.version 9 that takes the removal of a last eligible copy")
 mutant("directory-move-keeps-leader-epoch", "P13", "the leader keeps what it knew of a replica that moves",
        "metadata_directories", "the replica usually fetches before the leader proposes it again")
-mutant("directory-move-ignores-minimum", "P1", "a replica moves although too few others are in sync",
-       "metadata_directories", "few seeds lose the last copy before the move ends")
 
 # ---- the quorum
 mutant("raft-vote-twice", "R1 R2", "a voter votes for whoever asks, though it has voted in this term")
@@ -207,7 +203,6 @@ mutant("move-resets-assigned-index", "R16", "after a change of the partition, a 
        "metadata_reassign", "no simulated fault removes a single log")
 mutant("added-replica-counts-as-new", "R16", "the lost log of an added replica counts as not yet created",
        "metadata_reassign", "no simulated fault removes a single log")
-mutant("stream-before-finalized", "R19", "a leader streams to followers that may run an older build")
 mutant("finalize-despite-old-broker", "R19", "a feature level is finalized although a broker does not support it")
 
 # ---- replicas

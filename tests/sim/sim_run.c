@@ -241,8 +241,7 @@ static void make_world(struct run *run)
                                        .cluster = run->cluster,
                                        .checks = &run->checks,
                                        .client = options,
-                                       .life = run->life,
-                                       .upgrades = run->upgrade.upgrades};
+                                       .life = run->life};
     sim_workloads_begin(run->workloads, &wo);
 }
 

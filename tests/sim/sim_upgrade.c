@@ -1,6 +1,6 @@
 #include "tests/sim/sim_upgrade.h"
 
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/kafka/messages.h"
 
 enum { ROLLBACK_TICKS = 6, FINALIZE_LIMIT_MS = 10000, STEP_MS = 100 };
@@ -22,7 +22,7 @@ void sim_upgrade_adjust(void *arg, uint32_t node, struct node_config *config)
         config->voters[i].id = -1;
     if (u->upgrades && u->ticks < ROLLBACK_TICKS &&
         (old_founder || kb_prng_range(&u->prng, 0, 2) == 0)) {
-        config->kvorum_version_max = META_KVORUM_V1;
+        config->kvorum_version_max = META_KVORUM_FLOOR;
         u->old |= bit;
     } else {
         u->old &= ~bit;
@@ -73,7 +73,7 @@ void sim_upgrade_check(struct sim_upgrade *u, struct sim_world *world, struct si
     int32_t level = sim_metadata_check_level(sim_cluster_metadata(cluster));
     sim_check(checks, SIM_CHECK_R19,
               u->acknowledged == expected &&
-                  level == (u->old == 0 ? META_KVORUM_LATEST : META_KVORUM_V1),
+                  level == (u->old == 0 ? META_KVORUM_LATEST : META_KVORUM_FLOOR),
               "kvorum.version is %d with old nodes %#x; finalizing was%s acknowledged", level,
               u->old, u->acknowledged ? "" : " not");
 }

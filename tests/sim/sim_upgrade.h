@@ -5,9 +5,10 @@
 #include "tests/sim/sim_cluster.h"
 
 /* The operator of a run. In one run of four the cluster starts with nodes that support only
- * kvorum.version 1. Whenever a fault restarts a node it gets the new build or, early in the run,
- * perhaps the old one again. Later the operator asks to finalize every second, whether or not all
- * nodes are upgraded. Independently, in one run of four the voters are configured by address only.
+ * the previous release's kvorum.version. Whenever a fault restarts a node it gets the new build or,
+ * early in the run, perhaps the old one again. Later the operator asks to finalize every second,
+ * whether or not all nodes are upgraded. Independently, in one run of four the voters are
+ * configured by address only.
  */
 struct sim_upgrade {
     struct kb_prng prng;

@@ -346,7 +346,7 @@ void sim_workloads_configure(const struct sim_workloads *w, struct node_config *
     sim_trash_configure(w->seed, config);
     if (sim_shares_wanted(w->seed))
         sim_shares_configure(config);
-    if (has_security(w) && config->kvorum_version_max != META_KVORUM_V1)
+    if (has_security(w))
         sim_security_configure(config);
     sim_logins_configure(config, w->seed);
 }
@@ -366,7 +366,7 @@ void sim_workloads_begin(struct sim_workloads *w, const struct sim_workloads_opt
         w->txns = sim_txns_new(o->world, &txns);
     if (sim_shares_wanted(w->seed))
         w->shares = sim_shares_new(o->world, o->cluster, o->checks, &o->client);
-    w->mixed = sim_mixed_new(o->world, &o->client, o->checks, !o->upgrades);
+    w->mixed = sim_mixed_new(o->world, &o->client, o->checks);
     w->streams = sim_streams_new(w->seed, o);
     w->trash = sim_trash_new(w->seed, o);
     sim_life_begin(o->life, o->world, o->cluster, &o->client);

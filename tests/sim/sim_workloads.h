@@ -36,7 +36,6 @@ struct sim_workloads_options {
     struct sim_checks *checks;
     struct sim_client_options client;
     struct sim_life *life;
-    bool upgrades; /* the cluster starts at the first feature level */
 };
 
 /* Before the cluster exists. May change its shape and settings in *cluster. */

@@ -1,4 +1,4 @@
-"""Mirrors, which need a feature level that the first two releases lack."""
+"""The source of a mirror, and a copy from it."""
 from admin_command import Admin
 from brokers import Cluster
 from load import expect, wait_until
@@ -17,15 +17,8 @@ def start_source(bench, binary):
     return source
 
 
-def expect_refused(admin, source):
-    refusal = admin("mirror", "create", "old", "--source", source.bootstrap(), "--yes", code=1)
-    expect("kvorum.version 7" in refusal and "kvorum feature upgrade" in refusal, "the refusal is: %s", refusal)
-
-
 def copy(admin, source):
     """Copies a topic with a mirror, which ends with `failover` because `promote` would wait 5 s for the source to stay unchanged."""
-    wait_until("every broker knows the level", lambda: all(
-        Admin(admin.binary, [broker]).run("mirror", "ls", code=None).returncode == 0 for broker in admin.brokers))
     admin("mirror", "create", "old", "--source", source.bootstrap(), "--yes")
     wait_until("the topic is copied", lambda: [p["high_watermark"] for t in admin.json("mirror", "status", "old", code=None)["mirrors"][0]["topics"]
                                                for p in t["partitions"]] == [len(RECORDS)], pause=0.1)

@@ -1,5 +1,6 @@
-"""Rolling restarts onto another build."""
+"""Restarts onto another build, one node at a time or all together."""
 
+from brokers import kill_together
 from load import expect, wait_until
 
 CLIENT = {"reconnect.backoff.max.ms": 300, "topic.metadata.refresh.interval.ms": 500}
@@ -36,6 +37,27 @@ def roll(bench, load, brokers, binary, crash=None):
         wait_running(broker, log_size)
         wait_healthy(bench, broker.cluster)
         load.wait_full()
+
+
+def start_all(bench, cluster, binary):
+    for node in cluster.nodes:
+        node.binary = binary
+    bench.start(cluster)
+
+
+def restart_together(bench, cluster, crash=False):
+    """The upgrade from below the floor."""
+    if crash:
+        kill_together([node for node in cluster.nodes if node.alive()])
+    else:
+        expect(cluster.stop(60), "the release did not stop cleanly")
+    for node in cluster.nodes:
+        start(node, bench.binary)
+    wait_healthy(bench, cluster)
+
+
+def wait_stays_out(node, log_size=0):
+    wait_until(f"node {node.id} says why it stays out", lambda: "event=below_floor" in node.read_log()[log_size:])
 
 
 def feature(admin):

@@ -6,6 +6,7 @@
 #include "broker/node/base/shares.h"
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/config/settings.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "replication/log/journal/entry.h"
@@ -306,6 +307,8 @@ struct meta_supported node_config_supported(const struct node_config *c)
     struct meta_supported s = meta_supported_of(NULL, 0);
     for (size_t i = 0; i < META_FEATURE_COUNT; i++)
         s.range[i].max = meta_feature_table[i].level_max;
+    s.range[META_FEATURE_KVORUM].min = META_KVORUM_FLOOR;
+    KB_ASSERT(c->kvorum_version_max == 0 || c->kvorum_version_max >= META_KVORUM_FLOOR);
     if (c->kvorum_version_max != 0)
         s.range[META_FEATURE_KVORUM].max = c->kvorum_version_max;
     for (size_t i = 0; i < META_FEATURE_COUNT; i++) {

@@ -141,8 +141,7 @@ static int32_t raise_to_all_files(const struct node *n, struct meta_deletion_def
             raise_to_file(n, b, file, d);
         /* Once the cluster's defaults are recorded, they stand in for the unknown file of a node
          * that has only just joined. */
-        else if (cluster_defaults(n) == NULL && !b->controller_only && !node_abstains(n, b) &&
-                 !KB_MUTANT("defaults-skip-unknown-file"))
+        else if (cluster_defaults(n) == NULL && !b->controller_only && !node_abstains(n, b))
             unknown = b->id;
     }
     return unknown;
@@ -163,8 +162,7 @@ bool node_defaults_update(struct node *n)
         if (next.values[key] < d->own.values[key] && !KB_MUTANT("defaults-ignore-own-file"))
             next.values[key] = d->own.values[key];
     }
-    if ((!meta_own_file_suffices(n->image) && !KB_MUTANT("defaults-ignore-files-early")) ||
-        KB_MUTANT("defaults-count-other-nodes"))
+    if (!meta_own_file_suffices(n->image) || KB_MUTANT("defaults-count-other-nodes"))
         awaited_id = raise_to_all_files(n, &next);
     bool changed = d->incomplete != (awaited_id >= 0) ||
                    memcmp(&next, &d->applied, sizeof(next)) != 0;

@@ -4,8 +4,7 @@
 
 bool node_stream_enabled(const struct node *n)
 {
-    return (n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V4)) ||
-           KB_MUTANT("stream-before-finalized");
+    return n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V4);
 }
 
 /* A follower that rewound may have rejected a corrupt batch. The leader detects that only when a

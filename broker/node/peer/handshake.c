@@ -7,6 +7,8 @@
 #include "broker/node/peer/shared_port.h"
 #include "broker/node/peer/transport.h"
 #include "broker/node/base/timeouts.h"
+#include "broker/node/peer/floor.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/base/mutant.h"
 
 void node_link_send_hello(struct node_link *l, const char *refusal)
@@ -165,7 +167,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
         why =
             "a node with another node id responds at this address. Check controller.quorum.voters";
     if (h->refusal != NULL)
-        why = h->refusal;
+        why = node_floor_is_refused(l->node, h) ? META_BELOW_FLOOR_TEXT : h->refusal;
     if (why == NULL)
         why = node_peer_admission_refusal(l, h, text);
     if (why != NULL) {
@@ -189,6 +191,7 @@ static void dialled_hello(struct node_link *l, const Kvorum__PeerHello *h)
 void node_link_take_hello(struct node_link *l, Kvorum__PeerHello h)
 {
     bool refusal = l->dialled && h.refusal != NULL;
+    node_floor_note_hello(l->node, &h);
     if (l->state == NODE_LINK_OPEN || node_peer_admission_is_waiting(l) ||
         (l->shared_port && !refusal && !node_shared_port_verify(l->node, &h)))
         kb_conn_close(l->conn);

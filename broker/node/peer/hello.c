@@ -3,6 +3,7 @@
 #include "broker/node/peer/private.h"
 #include "broker/node/peer/shared_port.h"
 #include "coordinator/metadata/recover.h"
+#include "broker/node/peer/floor.h"
 
 #include <stdio.h>
 
@@ -124,6 +125,8 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
         ret->body.console_url = n->config.console_url;
     ret->body.n_features = node_wire_features_fill(&n->config, &ret->features);
     ret->body.features = ret->features.list;
+    if (!node_floor_is_below(n))
+        ret->features.items[META_FEATURE_KVORUM].level_min = META_KVORUM_V1;
     fill_voters(n, ret);
     fill_identity(n, &ret->body);
     n->network->handler->describe(n, &ret->body);

@@ -747,24 +747,34 @@ void node_links_require(struct node *n, const struct meta_levels *levels)
     node_links_recheck(n);
 }
 
-void node_links_stop(struct node *n)
+void node_links_close(struct node *n)
 {
     size_t cursor = 0;
     struct node_peer *p = NULL;
     struct node_link *l = NULL;
+    while ((p = node_peer_next(n, &cursor)) != NULL) {
+        for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
+            if (p->dialled[purpose] != NULL)
+                link_close(p->dialled[purpose]);
+        }
+    }
+    LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
+    link_close(l);
+}
+
+void node_links_stop(struct node *n)
+{
+    size_t cursor = 0;
+    struct node_peer *p = NULL;
     n->network->links_stopped = true;
     node_discovery_stop(n);
     n->network->peer_listener = kb_listener_close(n->network->peer_listener);
     while ((p = node_peer_next(n, &cursor)) != NULL) {
-        for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++) {
+        for (int purpose = 0; purpose < NODE_PURPOSE_COUNT_; purpose++)
             kb_timer_cancel(p->redial[purpose]);
-            if (p->dialled[purpose] != NULL)
-                link_close(p->dialled[purpose]);
-        }
         kb_timer_cancel(p->grace);
     }
-    LIST_FOREACH(l, &n->network->accepted_links, accepted_links)
-    link_close(l);
+    node_links_close(n);
 }
 
 static void drop_link(struct node_link *l)
@@ -795,6 +805,7 @@ void node_links_free(struct node *n)
         (void)kb_free(p);
     }
     kb_map_release(&n->network->peers);
+    kb_map_release(&n->network->old_nodes);
     KB_ASSERT(n->network->calls.count == 0);
     kb_map_release(&n->network->calls);
     node_discovery_free(n);

@@ -23,7 +23,8 @@ struct node_network {
     uint64_t link_serial;
     struct kb_log_rate stranger_rate;   /* of refusals on the shared port */
     uint64_t proof_sequence;            /* of the last ping that asked for a sign of life */
-    struct meta_levels required_levels; /* of every peer */
+    struct meta_levels required_levels; /* of every peer; as stored, so maybe below the floor */
+    struct kb_map old_nodes;            /* floor.c: a set of ids */
     struct node_discovery *discovery;   /* NULL if the voters are configured with their ids */
 
     struct kb_map calls; /* rpc.c: request id -> struct node_pending_call */
@@ -53,6 +54,7 @@ void node_link_report_receiving(struct node_link *l);
 void node_peer_announce_leader(struct node_peer *p);
 
 /* link.c */
+void node_links_close(struct node *n); /* all of them; they are dialled again */
 void node_peer_judge_dead(struct node_peer *p, const char *why); /* rule 7.2; static text */
 
 /* handshake.c. refusal is NULL unless this side will not talk. */

@@ -1,5 +1,6 @@
 #include "broker/node/quorum/only_voter.h"
 
+#include "broker/node/peer/floor.h"
 #include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
@@ -66,6 +67,25 @@ bool quorum_only_voter_waits(struct node_quorum *q)
     log_dir_write_file(node_metadata_store(q->node), META_LOG_TOPIC "-0/" LOG_FILE_SUSPECT, "0\n",
                        2, NULL, NULL);
     return true;
+}
+
+bool quorum_only_voter_listens(struct node_quorum *q)
+{
+    struct node *n = q->node;
+    const bool has_others = q->others_registered ||
+                            meta_image_brokers_count(n->image) >
+                                (meta_image_broker(n->image, n->config.node_id) != NULL);
+    if (!node_floor_is_below(n) || !is_only_voter(q) || !has_others)
+        return false;
+    if (q->listen_until_ms == 0) {
+        q->listen_until_ms = node_now(n) + n->config.times.broker_session;
+        kb_log_info("quorum", "event=listening_for_old_nodes ms=%llu",
+                    (unsigned long long)n->config.times.broker_session);
+    }
+    const int32_t old_node_id = node_floor_old_node(n);
+    if (old_node_id >= 0)
+        node_floor_report(n, old_node_id);
+    return old_node_id >= 0 || node_now(n) < q->listen_until_ms;
 }
 
 bool quorum_has_one_voter(const struct node_quorum *q)

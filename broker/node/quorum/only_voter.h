@@ -14,6 +14,10 @@ struct node_quorum;
  *
  * The lost entries may have added voters, so it returns false once another controller is heard. */
 bool quorum_only_voter_waits(struct node_quorum *q);
+/* An only voter is its own majority, and would raise the level to the floor at once. If that could
+ * lock out running nodes, this returns true: for one session timeout, and then until each node that
+ * has greeted it with an older release has done so with this one. The core must not start then. */
+bool quorum_only_voter_listens(struct node_quorum *q);
 
 /* In the committed voter set or in the newest one. The core must have started. */
 bool quorum_has_one_voter(const struct node_quorum *q);

@@ -98,7 +98,9 @@ struct node_quorum {
     bool bar_durable;
     bool log_found;
     bool begun;
-    bool controller_heard; /* only_voter.h */
+    bool controller_heard;    /* only_voter.h */
+    bool others_registered;   /* by the log after the snapshot, as the start found it */
+    uint64_t listen_until_ms; /* only_voter.h; 0 = it does not listen for older releases */
     bool stopping;
 
     struct raft_hard_state hard; /* as read at the start */

@@ -3,6 +3,7 @@
 #include "proto/base/mutant.h"
 #include "replication/log/format/head.h"
 #include "broker/node/quorum/identity.h"
+#include "broker/node/quorum/only_voter.h"
 #include "broker/node/quorum/peers.h"
 
 /* ---- effects
@@ -465,6 +466,11 @@ uint64_t node_quorum_term(const struct node *n)
 void node_quorum_tick(struct node *n, uint64_t now_ms, uint64_t gap_ms)
 {
     struct node_quorum *q = n->quorum;
+    if (q->listen_until_ms != 0) {
+        q->listen_until_ms += gap_ms; /* a paused process hears nobody */
+        if (!quorum_only_voter_listens(q))
+            node_quorum_begin(n);
+    }
     if (q->core == NULL)
         return;
     if (gap_ms > 0) {

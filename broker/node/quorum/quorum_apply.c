@@ -3,6 +3,7 @@
 #include "broker/node/quorum/private.h"
 #include "proto/base/mutant.h"
 #include "broker/node/quorum/identity.h"
+#include "coordinator/metadata/floor.h"
 
 enum { RECORD_BYTES_MAX = 16 << 20 };
 
@@ -220,10 +221,32 @@ static int replay(struct node_quorum *q, const uint8_t *data, size_t size)
     return r == KW_BATCHES_END ? 0 : -KB_ECORRUPT;
 }
 
+static bool may_take_office(const struct node_quorum *q)
+{
+    return q->role == RAFT_LEADER && !q->in_office && q->office_index != 0 &&
+           q->applied >= q->office_index;
+}
+
+/* No controller takes office below the floor. A broker serves only once it has applied its
+ * registration (rule 7.6), so it never acts on the floor before the floor is committed. */
+static void raise_to_floor(struct node_quorum *q)
+{
+    struct meta_records records = {0};
+    meta_records_add_feature(&records, META_FEATURE_KVORUM, META_KVORUM_FLOOR);
+    const int64_t last = node_quorum_propose(q->node, &records, NULL, NULL);
+    meta_records_release(&records);
+    if (last <= 0)
+        return;
+    q->office_index = (uint64_t)last;
+    kb_log_info("quorum", "event=raising_level from=%d to=%d", meta_kvorum_stored(q->node->image),
+                META_KVORUM_FLOOR);
+}
+
 static void after_apply(struct node_quorum *q)
 {
-    if (q->role == RAFT_LEADER && !q->in_office && q->office_index != 0 &&
-        q->applied >= q->office_index) {
+    if (may_take_office(q) && meta_kvorum_stored(q->node->image) < META_KVORUM_FLOOR) {
+        raise_to_floor(q);
+    } else if (may_take_office(q)) {
         KB_ASSERT(q->office_term == q->term);
         q->in_office = true;
         q->handler->elected(q->node);

@@ -5,7 +5,9 @@
  * holds every committed record, so a build that lacks the level cannot win an election, even after
  * a restart of all nodes, when none has replayed the record yet. */
 #include "broker/node/quorum/private.h"
+#include "broker/node/peer/floor.h"
 #include "broker/node/quorum/identity.h"
+#include "coordinator/metadata/floor.h"
 
 enum { RECORD_ARENA_BYTES = 8 << 20 };
 
@@ -14,7 +16,7 @@ static char *unsupported_level(const struct node *n, const char *name, int32_t l
     struct meta_supported own = node_config_supported(&n->config);
     int id = meta_feature_find(name);
     struct meta_level_range range = id >= 0 ? own.range[id] : (struct meta_level_range){0};
-    if (meta_range_contains(range, level))
+    if (level <= range.max) /* a level below the floor will be raised */
         return NULL;
     return kb_asprintf(
         "the cluster is finalized at %.100s=%d, and this build supports levels %d to "
@@ -44,11 +46,15 @@ char *quorum_image_problem(const struct node *n)
 void quorum_require_levels(struct node_quorum *q)
 {
     struct meta_levels levels = meta_features_finalized(q->node->image);
+    levels.level[META_FEATURE_KVORUM] = meta_kvorum_stored(q->node->image);
     for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
         if (q->appended_levels[i].level > levels.level[i])
             levels.level[i] = q->appended_levels[i].level;
     }
+    const bool was_below = node_floor_is_below(q->node);
     node_links_require(q->node, &levels);
+    if (was_below && !node_floor_is_below(q->node))
+        node_floor_reached(q->node);
 }
 
 void quorum_records_truncated(struct node_quorum *q, uint64_t last_index)
@@ -57,7 +63,10 @@ void quorum_records_truncated(struct node_quorum *q, uint64_t last_index)
         if (q->appended_levels[i].index > last_index)
             q->appended_levels[i].level = 0;
     }
+    const bool was_below = node_floor_is_below(q->node);
     quorum_require_levels(q);
+    if (!was_below && node_floor_is_below(q->node))
+        node_floor_lost(q->node);
 }
 
 static void note_level(struct node_quorum *q, uint64_t index, const Kc__Record *r)
@@ -78,6 +87,8 @@ static void note_recovered(struct node_quorum *q, uint64_t index, const Kc__Reco
         return;
     note_level(q, index, r);
     quorum_addresses_recovered(q, r);
+    if (r->kind_case == KC__RECORD__KIND_BROKER && r->broker->broker_id != q->node->config.node_id)
+        q->others_registered = true;
     if (r->kind_case == KC__RECORD__KIND_FEATURE && r->feature->name != NULL)
         q->refusal = unsupported_level(q->node, r->feature->name, r->feature->level);
     else if (r->kind_case == KC__RECORD__KIND__NOT_SET && r->base.n_unknown_fields > 0)

@@ -399,8 +399,9 @@ void node_quorum_begin(struct node *n)
     quorum_addresses_decide(q);
     node_peers_update(n);
     add_founding_voters(q);
-    if (quorum_only_voter_waits(q))
+    if (quorum_only_voter_waits(q) || quorum_only_voter_listens(q))
         return;
+    q->listen_until_ms = 0;
     q->begun = true;
     if (q->log_state == RAFT_LOG_DAMAGED && TAILQ_EMPTY(&q->ops)) {
         q->damage_drops = true;

@@ -154,7 +154,7 @@ static void forward_try(struct forward *f)
         node_request_dispatch(forward_end(f));
         return;
     }
-    if (node_controller_may_miss_denial(f->rq) && !KB_MUTANT("roles-go-to-old-controller")) {
+    if (node_controller_may_miss_denial(f->rq)) {
         struct node_request *rq = forward_end(f);
         node_request_fail(rq, (int)node_denial_error(rq->api_->access.resource),
                           "A Deny ACL names one of your roles, and an older controller would "

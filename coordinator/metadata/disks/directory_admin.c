@@ -61,8 +61,6 @@ static int16_t check_copies(const struct meta_plan *plan, const struct meta_part
         others += p->isr[i] != broker_id && meta_plan_usable(plan, p, p->isr[i]);
     if (p->leader >= 0 && (!eligible || others >= minimum))
         return KW_NONE;
-    if (KB_MUTANT("directory-move-ignores-minimum") && p->leader >= 0 && others > 0)
-        return KW_NONE;
     return p->replicas_count <= minimum ? KW_NOT_ENOUGH_REPLICAS : KW_REPLICA_NOT_AVAILABLE;
 }
 

@@ -3,7 +3,7 @@
 
 #include "coordinator/metadata/mirror/mirror_private.h"
 #include "coordinator/metadata/backup/restore.h"
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "coordinator/metadata/retention_pause.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
@@ -310,7 +310,7 @@ static void topic_deleted(struct meta_image *image, const struct meta_topic *t, 
     KB_ASSERT(image->mirrors.topics_count > 0);
     image->mirrors.topics_count--;
     struct kb_uuid source_id = {0};
-    if (meta_kvorum_at_least(image, META_KVORUM_V10) && !KB_MUTANT("mirror-excludes-by-name"))
+    if (meta_kvorum_stored(image) >= META_KVORUM_V10 && !KB_MUTANT("mirror-excludes-by-name"))
         source_id = t->mirrored->source_topic_id;
     if (e != NULL && !snapshot)
         absent_set(e, t->name, false, source_id);

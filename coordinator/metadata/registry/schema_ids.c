@@ -2,7 +2,7 @@
 
 #include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/extension.h"
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "coordinator/metadata/recover.h"
 #include "proto/base/mutant.h"
 #include "proto/base/siphash.h"
@@ -20,7 +20,7 @@ int32_t meta_highest_schema_id(const struct meta_image *image)
 
 int32_t meta_highest_legacy_schema_id(const struct meta_image *image)
 {
-    return meta_kvorum_at_least(image, META_KVORUM_V10) ? image->highest_legacy_schema_id
+    return meta_kvorum_stored(image) >= META_KVORUM_V10 ? image->highest_legacy_schema_id
                                                         : INT32_MAX;
 }
 
@@ -36,7 +36,7 @@ static int apply_record(const struct meta_replay *replay)
     image->schema_ids_origin = r->origin;
     if (r->has_highest_legacy)
         image->highest_legacy_schema_id = r->highest_legacy;
-    else if (!meta_kvorum_at_least(image, META_KVORUM_V10))
+    else if (meta_kvorum_stored(image) < META_KVORUM_V10)
         image->highest_legacy_schema_id = r->highest;
     return 0;
 }
@@ -58,7 +58,7 @@ static void emit_section(const struct meta_image *image, enum meta_section secti
     Kc__SchemaIdsRecord ids;
     const Kc__Record record = record_of(&ids, image->highest_schema_id, image->schema_ids_origin);
     ids.highest_legacy = image->highest_legacy_schema_id;
-    ids.has_highest_legacy = ids.highest_legacy > 0 && meta_kvorum_at_least(image, META_KVORUM_V10);
+    ids.has_highest_legacy = ids.highest_legacy > 0 && meta_kvorum_stored(image) >= META_KVORUM_V10;
     if (ids.highest > 0 && !KB_MUTANT("snapshot-forgets-schema-ids"))
         emit(arg, &record);
 }

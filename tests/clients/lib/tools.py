@@ -227,7 +227,7 @@ def log_dirs(t):
 def features(t):
     """kafka-features describe, upgrade, downgrade"""
     main = TOOLS + "FeatureCommand"
-    level = int(has(t.run(main, "describe"), r"^Feature: kvorum\.version\s+SupportedMinVersion: 1\s+"
+    level = int(has(t.run(main, "describe"), r"^Feature: kvorum\.version\s+SupportedMinVersion: \d+\s+"
                     r"SupportedMaxVersion: (\d+)\s+FinalizedVersionLevel: \1\s")[1])
     has(t.run(main, "upgrade", "--feature", f"kvorum.version={level}"), rf"kvorum\.version was upgraded to {level}")
     has(t.run(main, "downgrade", "--feature", "kvorum.version=1", fails=True), r"Could not downgrade kvorum\.version")

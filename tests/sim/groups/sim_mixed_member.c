@@ -132,11 +132,6 @@ static void on_heartbeat(void *arg, const void *response)
     struct sim_checks *checks = m->group->owners.checks;
     const struct kw_consumer_group_heartbeat_response *r = response;
     int error = r != NULL ? r->error_code : KW_NOT_COORDINATOR;
-    if (error == KW_UNSUPPORTED_VERSION && !m->group->enabled) {
-        m->kind = SIM_MIXED_COOPERATIVE;
-        m->instance_id = NULL;
-        error = KW_UNKNOWN_MEMBER_ID;
-    }
     if (r != NULL && r->assignment != NULL && draw(m, LATE_EVERY) == 0) {
         /* The response is dropped. Like librdkafka after one heartbeat interval, the member has
          * given up, and sends the same request again. */
@@ -147,8 +142,6 @@ static void on_heartbeat(void *arg, const void *response)
     m->send_all = !sim_mixed_succeeded(m, error);
     if (r == NULL || m->send_all || m->gone)
         return;
-    sim_check(checks, SIM_CHECK_R19, m->group->enabled,
-              "%s is in a consumer group before group.version 1", m->id);
     sim_check(checks, SIM_CHECK_G3, r->member_epoch >= m->epoch && r->member_epoch > 0,
               "the epoch of %s goes from %d to %d", m->id, m->epoch, r->member_epoch);
     m->epoch = r->member_epoch;

@@ -22,7 +22,6 @@ struct sim_mixed_group {
     struct sim_owner_check owners;
     uint32_t partitions; /* so many are known to exist */
     uint32_t members_started;
-    bool enabled; /* group.version is 1 */
 };
 
 enum sim_mixed_kind { SIM_MIXED_EAGER, SIM_MIXED_COOPERATIVE, SIM_MIXED_CONSUMER };

@@ -180,7 +180,7 @@ bool sim_mixed_wanted(uint64_t seed)
 }
 
 struct sim_mixed *sim_mixed_new(struct sim_world *w, const struct sim_client_options *client,
-                                struct sim_checks *checks, bool enabled)
+                                struct sim_checks *checks)
 {
     if (!sim_mixed_wanted(sim_world_seed(w)))
         return NULL;
@@ -188,8 +188,7 @@ struct sim_mixed *sim_mixed_new(struct sim_world *w, const struct sim_client_opt
     x->group = (struct sim_mixed_group){.world = w,
                                         .env = sim_env_kb(sim_world_add_env(w, "mixed")),
                                         .client = *client,
-                                        .owners = {.checks = checks},
-                                        .enabled = enabled};
+                                        .owners = {.checks = checks}};
     x->group.client.topics = &topics;
     x->group.client.request_timeout_ms = REQUEST_MS;
     kb_prng_init(&x->group.prng, sim_world_seed(w) ^ UINT64_C(0x6d69786564));

@@ -8,9 +8,9 @@
 struct sim_mixed;
 
 void sim_mixed_configure(struct node_config *config);
-/* NULL if this seed has no such group. enabled: the cluster has group.version 1. */
+/* NULL if this seed has no such group. */
 struct sim_mixed *sim_mixed_new(struct sim_world *w, const struct sim_client_options *client,
-                                struct sim_checks *checks, bool enabled);
+                                struct sim_checks *checks);
 /* Returns NULL. */
 struct sim_mixed *sim_mixed_free(struct sim_mixed *x);
 /* Works on creating the topics; true when they exist. */

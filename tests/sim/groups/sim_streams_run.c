@@ -190,8 +190,7 @@ bool sim_streams_step(struct sim_streams *x, enum sim_phase phase)
 
 struct sim_streams *sim_streams_new(uint64_t seed, const struct sim_workloads_options *o)
 {
-    /* An upgrade finalizes only kvorum.version. */
-    if (!sim_streams_wanted(seed) || o->upgrades)
+    if (!sim_streams_wanted(seed))
         return NULL;
     struct sim_streams *x = kb_new(struct sim_streams);
     x->group = (struct sim_streams_group){.world = o->world,

@@ -1,9 +1,8 @@
 /* An operator adds, removes, edits and stops nodes whose files have different retention times, and
- * moves a partition between them. The new nodes may be a majority. Half of the clusters begin at
- * kvorum.version 10 or 11, and may be upgraded.
+ * moves a partition between them. The new nodes may be a majority.
  *
  * P16: no record is deleted that the cluster's default keeps, or the files of all its replicas.
- * Below level 12, and by the upgrade, none is deleted that any broker's file keeps. Each replica
+ * Each replica
  * deletes what the cluster's default and its own file allow, also while nodes are down. Exactly
  * those nodes warn that keep more than their file says. */
 #include "tests/sim/outlier/sim_defaults_run.h"
@@ -29,12 +28,10 @@ enum {
 /* The sets of nodes are masks. */
 struct run {
     struct sim_aging a;
-    int16_t level, level_max; /* levels of kvorum.version */
     int64_t file_ms[NODES];
     int64_t promised_ms[NODES]; /* the shorter of its old and new file, while it is edited */
-    int64_t cluster_ms;         /* the cluster's default retention; 0 at level 10 */
+    int64_t cluster_ms;         /* the cluster's default retention */
     uint32_t voters, members, down;
-    uint32_t settled;  /* the members whose files all have heard */
     uint32_t edited;   /* the nodes whose files were edited to less than cluster_ms */
     uint32_t replicas; /* during a move, the old and the new ones */
     uint32_t target;
@@ -51,8 +48,6 @@ static void adjust(void *arg, uint32_t node, struct node_config *c)
     const struct run *r = arg;
     long long ms = r->file_ms[node] != FOREVER ? r->file_ms[node] : -1;
     sim_aging_add_default(c, "retention.ms", kb_asprintf("%lld", ms));
-    if (r->level_max < META_KVORUM_V12)
-        c->kvorum_version_max = r->level_max;
 }
 
 static int64_t draw_file(struct run *r)
@@ -74,13 +69,7 @@ static uint32_t draw_node(struct run *r, uint32_t set)
 
 static int64_t kept_on_ms(const struct run *r, uint32_t node)
 {
-    uint32_t files = r->level == META_KVORUM_V12 ? 1U << node : r->settled;
-    int64_t ms = r->cluster_ms;
-    for (uint32_t i = 0; i < NODES; i++) {
-        if (has(files, i) && r->promised_ms[i] > ms)
-            ms = r->promised_ms[i];
-    }
-    return ms;
+    return r->promised_ms[node] > r->cluster_ms ? r->promised_ms[node] : r->cluster_ms;
 }
 
 /* The shortest retention among the replicas, because any replica may lead, and the others then
@@ -196,19 +185,6 @@ static bool have_right_notices(struct sim_aging *a)
     return right;
 }
 
-static bool is_upgraded(struct sim_aging *a)
-{
-    const struct meta_image *image = sim_trash_newest_image(a->cluster);
-    struct kw_update_features_request_update update;
-    kw_update_features_request_update_init(&update);
-    update.feature = KW_STR("kvorum.version");
-    update.max_version_level = META_KVORUM_V12;
-    sim_aging_call(a, KW_API_UPDATE_FEATURES,
-                   &(struct kw_update_features_request){
-                       .timeout_ms = 1000, .feature_updates = &update, .feature_updates_count = 1});
-    return image != NULL && meta_kvorum_at_least(image, META_KVORUM_V12);
-}
-
 static bool settle(struct run *r)
 {
     bool equal = false;
@@ -218,11 +194,10 @@ static bool settle(struct run *r)
     sim_aging_run_for(&r->a, SETTLE_MS);
     memcpy(r->promised_ms, r->file_ms, sizeof(r->file_ms));
     r->replicas = r->target;
-    r->settled = r->members;
-    if (r->level >= META_KVORUM_V11 && shortest_file_ms(r, &equal) > r->cluster_ms)
+    if (shortest_file_ms(r, &equal) > r->cluster_ms)
         r->cluster_ms = shortest_file_ms(r, &equal);
     for (uint32_t i = 0; i < NODES; i++) {
-        if (r->level < META_KVORUM_V12 || !has(r->members, i) || r->file_ms[i] >= r->cluster_ms)
+        if (!has(r->members, i) || r->file_ms[i] >= r->cluster_ms)
             r->edited &= ~(1U << i);
     }
     return true;
@@ -282,7 +257,6 @@ static bool retire(struct run *r, uint32_t leaving)
         return false;
     sim_world_note(r->a.world, "remove nodes %#x", leaving);
     r->members &= ~leaving;
-    r->settled &= ~leaving;
     follow_edits(r);
     for (uint32_t i = 0; i < NODES; i++) {
         if (has(leaving, i))
@@ -333,23 +307,6 @@ static bool edit_and_retire(struct run *r)
     return edit(r, r->members & ~leaving) && retire(r, leaving);
 }
 
-static bool upgrade(struct run *r)
-{
-    if (r->level == META_KVORUM_V12)
-        return move(r);
-    sim_world_note(r->a.world, "upgrade from level %d", r->level);
-    r->level_max = META_KVORUM_V12;
-    for (uint32_t i = 0; i < NODES; i++) {
-        if (has(r->members, i))
-            sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
-    }
-    if (!settle(r))
-        return false;
-    r->cluster_ms = kept_ms(r);
-    r->level = META_KVORUM_V12;
-    return sim_aging_await(&r->a, is_upgraded, "the upgrade is finalized") && settle(r);
-}
-
 /* Any nodes stop, short of the quorum and the leader. The others restart before the records that
  * they have committed expire. */
 static bool stop_others(struct run *r)
@@ -370,11 +327,7 @@ static bool stop_others(struct run *r)
         if (has(spared, i))
             sim_cluster_restart(r->a.cluster, i, SIM_RESTART_STOP);
     }
-    /* Deletion waits for the other brokers' files. */
-    bool waits = r->level == META_KVORUM_V10 && r->down != 0;
-    if (waits)
-        sim_aging_run_for(&r->a, LONG_MS);
-    bool passed = waits || see_retention(r);
+    bool passed = see_retention(r);
     for (uint32_t i = 0; i < NODES; i++) {
         if (has(r->down, i))
             set_running(r, i, true);
@@ -400,8 +353,6 @@ static bool take_step(struct run *r)
         return stop_others(r);
     case 6:
         return edit_and_retire(r);
-    case 7:
-        return upgrade(r);
     default:
         return move(r);
     }
@@ -429,9 +380,6 @@ void sim_defaults_run(const struct sim_run_options *options, struct sim_result *
     struct run *r = kb_new(struct run);
     sim_aging_init(&r->a, options);
     r->a.on_deleted = on_deleted;
-    static const int16_t levels[] = {META_KVORUM_V10, META_KVORUM_V11, META_KVORUM_V12,
-                                     META_KVORUM_V12};
-    r->level = r->level_max = levels[sim_aging_below(&r->a, 4)];
     uint32_t voters = sim_aging_below(&r->a, 2) == 0 ? 1 : 3;
     r->voters = r->members = r->target = r->replicas = (1U << voters) - 1;
     int64_t ms = draw_file(r);

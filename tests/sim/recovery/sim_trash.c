@@ -324,7 +324,7 @@ struct sim_trash *sim_trash_new(uint64_t seed, const struct sim_workloads_option
 {
     struct sim_trash *t = kb_new(struct sim_trash);
     t->o = *options;
-    if (!sim_trash_wanted(seed) || options->upgrades)
+    if (!sim_trash_wanted(seed))
         return t;
     kb_prng_init(&t->prng, seed ^ UINT64_C(0x7472617368));
     t->topic.compacted = draw(t, 0, 1) == 0;

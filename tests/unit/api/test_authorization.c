@@ -24,7 +24,6 @@ static struct member {
     /* Read at each start. */
     enum node_acl_mode mode;
     const char *super_users;
-    int16_t level_max;
 } members[2];
 static struct kb_buf audit;
 static int result;
@@ -50,7 +49,6 @@ static void adjust(struct node_config *c)
     c->observer = m == &members[BROKER];
     c->acl_mode = m->mode;
     c->super_users = m->super_users != NULL ? kb_strdup(m->super_users) : NULL;
-    c->kvorum_version_max = m->level_max;
 }
 
 static void run_for(uint64_t ms)
@@ -208,36 +206,21 @@ START_TEST(forward__the_stricter_of_broker_and_controller_counts)
 }
 END_TEST
 
-START_TEST(forward__an_old_controller_never_gets_a_denied_request)
-{
-    begin((struct member){.level_max = META_KVORUM_V1},
-          (struct member){.mode = NODE_ACL_DENY_BY_DEFAULT});
-    uint64_t requests = members[CONTROLLER].solo.node->counters.requests;
-    ck_assert_int_eq(create_topic(BROKER, "t"), KW_TOPIC_AUTHORIZATION_FAILED);
-    ck_assert_uint_eq(members[CONTROLLER].solo.node->counters.requests, requests);
-    ck_assert_int_eq(count_logged("reason=not_finalized"), 1);
-    end();
-}
-END_TEST
-
 START_TEST(forward__a_denied_role_is_never_ignored)
 {
-    for (int level = META_KVORUM_V8; level <= META_KVORUM_V9; level++) {
-        begin((struct member){.mode = NODE_ACL_ALLOW_BY_DEFAULT, .level_max = (int16_t)level},
-              (struct member){.mode = NODE_ACL_DENY_BY_DEFAULT});
-        ck_assert_int_eq(create_acl(KW_ACL_ALLOW, "*"), KW_NONE);
-        ck_assert_int_eq(create_acl_for("Role:guest", KW_ACL_DENY, "secret"), KW_NONE);
-        ck_assert_int_eq(create_topic(BROKER, "first"), KW_NONE);
-        struct node_client *c = TAILQ_FIRST(&members[BROKER].solo.node->clients->clients);
-        node_client_set_user(c, "a", "Role:staff\nRole:guest\n");
-        ck_assert_int_eq(create_topic(BROKER, "secret"), KW_TOPIC_AUTHORIZATION_FAILED);
-        ck_assert_int_eq(count_logged("reason=not_finalized"), level == META_KVORUM_V8);
-        /* Only the controller logs this. */
-        ck_assert_int_eq(count_logged("reason=deny_acl"), level == META_KVORUM_V9);
-        node_client_set_user(c, "a", "Role:staff\n");
-        ck_assert_int_eq(create_topic(BROKER, "secret"), KW_NONE);
-        end();
-    }
+    begin((struct member){.mode = NODE_ACL_ALLOW_BY_DEFAULT},
+          (struct member){.mode = NODE_ACL_DENY_BY_DEFAULT});
+    ck_assert_int_eq(create_acl(KW_ACL_ALLOW, "*"), KW_NONE);
+    ck_assert_int_eq(create_acl_for("Role:guest", KW_ACL_DENY, "secret"), KW_NONE);
+    ck_assert_int_eq(create_topic(BROKER, "first"), KW_NONE);
+    struct node_client *c = TAILQ_FIRST(&members[BROKER].solo.node->clients->clients);
+    node_client_set_user(c, "a", "Role:staff\nRole:guest\n");
+    ck_assert_int_eq(create_topic(BROKER, "secret"), KW_TOPIC_AUTHORIZATION_FAILED);
+    /* Only the controller logs this. */
+    ck_assert_int_eq(count_logged("reason=deny_acl"), 1);
+    node_client_set_user(c, "a", "Role:staff\n");
+    ck_assert_int_eq(create_topic(BROKER, "secret"), KW_NONE);
+    end();
 }
 END_TEST
 
@@ -361,6 +344,5 @@ END_TEST
 UNIT_MAIN("authorization", mirror__needs_the_cluster_and_hides_denied_topics,
           restart__requests_wait_for_the_acls_that_the_broker_missed,
           forward__the_stricter_of_broker_and_controller_counts,
-          forward__an_old_controller_never_gets_a_denied_request,
           forward__a_denied_role_is_never_ignored, super_users__match_whole_entries,
           audit__quotes_names_and_limits_denials)

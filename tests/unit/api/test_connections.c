@@ -130,23 +130,6 @@ START_TEST(rate__is_stored_by_normalized_address)
 }
 END_TEST
 
-static void stay_at_level_7(struct node_config *c)
-{
-    c->kvorum_version_max = META_KVORUM_V7;
-}
-
-START_TEST(limits__need_their_feature_level)
-{
-    (void)direct_begin(stay_at_level_7);
-    struct direct_conn *c = direct_open("a", SIM_SOLO_PORT);
-    ck_assert_int_eq(set_rate(c, NULL, RATE, 1), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(direct_set(c, BROKER, "", META_PER_IP, "9"), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(direct_set(c, META_RESOURCE_CLIENT_METRICS, "s", "metrics", "*"),
-                     KW_UNSUPPORTED_VERSION);
-    direct_end();
-}
-END_TEST
-
 static const struct kw_describe_cluster_response *describe(struct direct_conn *c,
                                                            int8_t endpoint_type)
 {
@@ -209,5 +192,5 @@ UNIT_MAIN("connections", overrides__are_parsed_like_kafkas,
           per_ip__counts_open_connections_of_each_address,
           per_ip__a_lockout_is_undone_through_the_controller,
           rate__allows_a_burst_and_then_its_pace, rate__is_stored_by_normalized_address,
-          limits__need_their_feature_level, controller_listener__serves_only_admin_requests,
-          controller_listener__applies_acls, controller_listener__keeps_room_for_nodes)
+          controller_listener__serves_only_admin_requests, controller_listener__applies_acls,
+          controller_listener__keeps_room_for_nodes)

@@ -154,45 +154,7 @@ START_TEST(internal_segment_bytes__replaces_segment_bytes_while_it_is_set)
 }
 END_TEST
 
-static void stay_at_level_7(struct node_config *c)
-{
-    secure(c);
-    c->kvorum_version_max = META_KVORUM_V7;
-}
-
-START_TEST(both__need_their_feature_level)
-{
-    struct direct_conn *c = begin(stay_at_level_7);
-    ck_assert_int_eq(set_password(c, "x", NULL), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(create(c, "200"), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(create(c, NULL), KW_NONE);
-    ck_assert_int_eq(direct_set(c, TOPIC, "t", META_INTERNAL_SEGMENT_BYTES, "200"),
-                     KW_UNSUPPORTED_VERSION);
-    direct_end();
-}
-END_TEST
-
-static void stay_at_level_8(struct node_config *c)
-{
-    secure(c);
-    c->kvorum_version_max = META_KVORUM_V8;
-}
-
-START_TEST(delay_and_backoff__need_their_feature_level)
-{
-    struct direct_conn *c = begin(stay_at_level_8);
-    ck_assert_int_eq(create(c, NULL), KW_NONE);
-    ck_assert_int_eq(direct_set(c, TOPIC, "t", "kvorum.delivery.delay.ms", "1"),
-                     KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(direct_set(c, META_RESOURCE_GROUP, "g", "kvorum.share.retry.backoff.ms", "1"),
-                     KW_UNSUPPORTED_VERSION);
-    direct_end();
-}
-END_TEST
-
-UNIT_MAIN("store_configs", delay_and_backoff__need_their_feature_level,
-          stores__are_tried_first_and_never_shown,
+UNIT_MAIN("store_configs", stores__are_tried_first_and_never_shown,
           stores__need_this_broker_and_one_of_its_listeners,
           stores__are_not_opened_without_permission,
-          internal_segment_bytes__replaces_segment_bytes_while_it_is_set,
-          both__need_their_feature_level)
+          internal_segment_bytes__replaces_segment_bytes_while_it_is_set)

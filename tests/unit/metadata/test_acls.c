@@ -18,7 +18,6 @@ static const FILTER everything = {.resource_type_filter = KW_ACL_ANY,
 static struct toy *start(void)
 {
     struct toy *t = toy_up(1);
-    toy_finalize(t, META_KVORUM_V2);
     return t;
 }
 
@@ -216,13 +215,11 @@ START_TEST(allows_some__unless_every_permission_is_overridden)
 }
 END_TEST
 
-START_TEST(create__needs_the_level_and_a_valid_entry)
+START_TEST(create__needs_a_valid_entry)
 {
     const CREATION good = rule(KW_ACL_ALLOW, KW_ACL_READ, KW_ACL_LITERAL, "t");
     CREATION bad[] = {good, good, good, good, good, good, good, good, good, good};
     struct toy *t = toy_up(1);
-    ck_assert_int_eq(create(t, good), KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V2);
     bad[0].resource_name = KW_STR("");
     bad[1].resource_name = KW_STR("t\0u");
     bad[2].principal = KW_STR("a");
@@ -304,6 +301,5 @@ END_TEST
 
 UNIT_MAIN("acls", decide__agrees_with_a_scan_of_all_entries, decide__a_deny_for_any_principal_wins,
           hosts__addresses_and_subnets_match_by_value,
-          allows_some__unless_every_permission_is_overridden,
-          create__needs_the_level_and_a_valid_entry, entries__are_filtered_and_survive_a_snapshot,
-          limits__refuse_the_excess_and_keep_the_rest)
+          allows_some__unless_every_permission_is_overridden, create__needs_a_valid_entry,
+          entries__are_filtered_and_survive_a_snapshot, limits__refuse_the_excess_and_keep_the_rest)

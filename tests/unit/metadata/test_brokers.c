@@ -50,6 +50,8 @@ START_TEST(register__fast_restart_of_a_lone_leader)
     struct meta_log_report log = {
         .topic_id = meta_image_topic(t->committed, "a")->id, .last_epoch = 0, .end_offset = 9};
     struct meta_register_request req = {.broker_id = 1,
+                                        .features = toy_features,
+                                        .features_count = 1,
                                         .incarnation = t->brokers[1].incarnation,
                                         .directory = t->brokers[1].directory,
                                         .previous_broker_epoch = t->brokers[1].epoch,
@@ -75,6 +77,8 @@ START_TEST(register__again_keeps_the_epoch)
                                      .host = (char *)(uintptr_t) "localhost",
                                      .port = 9094};
     struct meta_register_request req = {.broker_id = 2,
+                                        .features = toy_features,
+                                        .features_count = 1,
                                         .incarnation = t->brokers[2].incarnation,
                                         .directory = t->brokers[2].directory,
                                         .endpoints = &endpoint,
@@ -163,6 +167,8 @@ START_TEST(register__refuses_what_no_record_can_hold)
         struct meta_register_response answer;
         requests[i].broker_id = 4;
         requests[i].incarnation = 5;
+        requests[i].features = toy_features;
+        requests[i].features_count = 1;
         requests[i].directory = t->brokers[4].directory;
         meta_controller_register(t->c, t->now_ms, &requests[i], &t->arena, &t->result, &answer);
         ck_assert_int_eq(answer.error, KW_INVALID_REGISTRATION);
@@ -373,6 +379,8 @@ START_TEST(take_over__election_waits_for_reports)
                                   .state = META_LOG_CUT};
     struct meta_register_response answer;
     struct meta_register_request req = {.broker_id = 2,
+                                        .features = toy_features,
+                                        .features_count = 1,
                                         .incarnation = t->brokers[2].incarnation,
                                         .directory = t->brokers[2].directory,
                                         .logs = &log,

@@ -162,9 +162,8 @@ START_TEST(released_keys__keep_their_levels)
 {
     struct toy *t = toy_up(3);
     (void)toy_topic(t, "a", "1,2,3", NULL);
-    for (int level = META_KVORUM_V1; level <= META_KVORUM_LATEST; level++) {
-        if (level > META_KVORUM_V1)
-            toy_finalize(t, (int16_t)level);
+    for (int level = META_KVORUM_FLOOR; level <= META_KVORUM_LATEST; level++) {
+        toy_finalize(t, (int16_t)level);
         for (const struct released *row = released; row < released_end; row++)
             try_keys(t, row, level);
     }

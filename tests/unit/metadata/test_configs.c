@@ -301,7 +301,7 @@ START_TEST(incremental__resources)
     ck_assert_int_eq(toy_set_config(t, "no name", "retention.ms", "1"), KW_INVALID_TOPIC_EXCEPTION);
     ck_assert_int_eq(toy_set_config(t, "", "retention.ms", "1"), KW_INVALID_REQUEST);
     ck_assert_int_eq(toy_set_config(t, NULL, "retention.ms", "1"), KW_INVALID_REQUEST);
-    ck_assert_int_eq(toy_set_config(t, NULL, "num.io.threads", "1"), KW_UNSUPPORTED_VERSION);
+    ck_assert_int_eq(toy_set_config(t, NULL, "num.io.threads", "1"), KW_NONE);
     ck_assert_int_eq(toy_set_config(t, NULL, "num.io.threads", NULL), KW_NONE);
     ck_assert_int_eq(toy_set_config(t, "none", "nonsense", NULL), KW_UNKNOWN_TOPIC_OR_PARTITION);
     ck_assert_int_eq(toy_set_config(t, NULL, "log.retention.ms", "1"), KW_NONE);
@@ -490,7 +490,6 @@ START_TEST(unregister__removes_the_brokers_configs)
     struct kw_str why;
     struct toy *t = toy_up(1);
     toy_join(t, 2);
-    toy_finalize(t, META_KVORUM_V3);
     toy_kill(t, 2);
     toy_run(t, 5000);
     ck_assert_int_eq(

@@ -63,37 +63,31 @@ START_TEST(upgrade__never_shortens_a_retention)
     static const struct {
         const char *recorded;
         enum meta_topic_key key;
-        bool applies[2]; /* before and after finalizing */
+        bool applies;
     } cases[] = {
-        {"0", META_RETENTION_MS, {false, false}},
-        {"3000", META_RETENTION_MS, {false, false}},
-        {"-1", META_RETENTION_MS, {true, true}},
-        {"604800001", META_RETENTION_MS, {true, true}},
-        {"1000", META_RETENTION_BYTES, {false, false}},
-        {"1", META_DELETE_RETENTION_MS, {false, false}},
-        {"86400001", META_DELETE_RETENTION_MS, {true, true}},
-        {"1", META_MIN_COMPACTION_LAG_MS, {true, true}},
-        {"compact", META_CLEANUP_POLICY, {true, true}},
-        {"compact,delete", META_CLEANUP_POLICY, {true, false}},
-        {"1000", META_SEGMENT_MS, {true, false}},
-        {"604800001", META_SEGMENT_MS, {true, true}},
-        {"LogAppendTime", META_TIMESTAMP_TYPE, {true, true}},
-        {"5000000", META_MAX_MESSAGE_BYTES, {true, false}},
-        {"3", META_MIN_INSYNC_REPLICAS, {true, true}},
-        {"true", META_UNCLEAN_LEADER_ELECTION, {false, false}},
+        {"0", META_RETENTION_MS, false},
+        {"3000", META_RETENTION_MS, false},
+        {"-1", META_RETENTION_MS, true},
+        {"604800001", META_RETENTION_MS, true},
+        {"1000", META_RETENTION_BYTES, false},
+        {"1", META_DELETE_RETENTION_MS, false},
+        {"86400001", META_DELETE_RETENTION_MS, true},
+        {"1", META_MIN_COMPACTION_LAG_MS, true},
+        {"compact", META_CLEANUP_POLICY, true},
+        {"compact,delete", META_CLEANUP_POLICY, false},
+        {"1000", META_SEGMENT_MS, false},
+        {"604800001", META_SEGMENT_MS, true},
+        {"LogAppendTime", META_TIMESTAMP_TYPE, true},
+        {"5000000", META_MAX_MESSAGE_BYTES, false},
+        {"3", META_MIN_INSYNC_REPLICAS, true},
+        {"true", META_UNCLEAN_LEADER_ELECTION, false},
     };
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         enum meta_topic_key key = cases[i].key;
         struct meta_image *image = first_release_image(key, cases[i].recorded);
-        for (int finalized = 0; finalized < 2; finalized++) {
-            struct meta_records records = {0};
-            if (finalized)
-                meta_records_add_feature(&records, META_FEATURE_KVORUM, META_KVORUM_V2);
-            replay(image, &records);
-            ck_assert_str_eq(meta_topic_value(image, NULL, NULL, key, NULL),
-                             cases[i].applies[finalized] ? cases[i].recorded
-                                                         : meta_topic_key_info(key)->default_value);
-        }
+        ck_assert_str_eq(meta_topic_value(image, NULL, NULL, key, NULL),
+                         cases[i].applies ? cases[i].recorded
+                                          : meta_topic_key_info(key)->default_value);
         (void)meta_image_free(image);
     }
 }
@@ -185,6 +179,7 @@ static void expect_unclean_election(struct toy *t)
 {
     t->allow_any = true;
     toy_tick(t);
+    toy_respond(t, 2, 100);
     toy_assert_state(t, "inherits", 0, "leader 2 isr 2 elr - known -");
     toy_assert_state(t, "safe", 0, "leader -1 isr - elr 3 known -");
 }
@@ -193,7 +188,6 @@ START_TEST(unclean__a_dynamic_default_elects)
 {
     struct toy *t = toy_up(3);
     lose_eligible_replicas(t);
-    toy_finalize(t, META_KVORUM_V2);
     toy_tick(t);
     ck_assert_int_eq(toy_set_config(t, NULL, UNCLEAN, "true"), KW_NONE);
     expect_unclean_election(t);
@@ -201,7 +195,7 @@ START_TEST(unclean__a_dynamic_default_elects)
 }
 END_TEST
 
-START_TEST(unclean__a_static_default_elects_once_finalized)
+START_TEST(unclean__a_static_default_elects)
 {
     struct toy *t = toy_up(3);
     struct meta_config_entry entry = {kc_str(UNCLEAN), kc_str("true")};
@@ -209,7 +203,6 @@ START_TEST(unclean__a_static_default_elects_once_finalized)
     toy_take_over(t, (int32_t[]){2, 3}, 2);
     toy_tick(t);
     lose_eligible_replicas(t);
-    toy_finalize(t, META_KVORUM_V2);
     expect_unclean_election(t);
     (void)toy_free(t);
 }
@@ -238,5 +231,5 @@ UNIT_MAIN("defaults", bootstrap__a_removed_default_stops_applying,
           upgrade__an_ignored_setting_only_lengthens_a_retention,
           upgrade__a_setting_overrides_the_recorded_value,
           dynamic__retention_of_zero_is_refused_but_replays, dynamic__compaction_lags_must_agree,
-          unclean__a_dynamic_default_elects, unclean__a_static_default_elects_once_finalized,
+          unclean__a_dynamic_default_elects, unclean__a_static_default_elects,
           describe__lists_a_default_synonym_only_where_kafka_does)

@@ -1,6 +1,7 @@
 /* The cluster's deletion defaults change only when the operator has made all files equal. */
 #include "coordinator/metadata/deletion.h"
 #include "coordinator/metadata/image_private.h"
+#include "proto/cluster/unpack.h"
 #include "tests/unit/metadata/toy.h"
 #include "tests/unit/unit.h"
 
@@ -51,10 +52,9 @@ static int64_t retention(const struct toy *t)
     return recorded(t, META_DELETION_RETENTION_MS);
 }
 
-static struct toy *cluster_at(int16_t level, int voters, int64_t value)
+static struct toy *cluster_with(int voters, int64_t value)
 {
     struct toy *t = toy_up(voters);
-    toy_finalize(t, level);
     for (int32_t id = 1; id <= voters; id++)
         set_file(id, value);
     ck_assert_uint_eq(record(t), 1);
@@ -63,21 +63,38 @@ static struct toy *cluster_at(int16_t level, int voters, int64_t value)
     return t;
 }
 
-static struct toy *cluster_with(int voters, int64_t value)
+/* The record of level 11: the cluster's value, and the present files of the nodes 1 to `nodes`. */
+static void record_as_level_11(struct toy *t, int64_t value, int32_t nodes)
 {
-    return cluster_at(META_KVORUM_V12, voters, value);
+    struct meta_deletion_defaults cluster;
+    Kc__DeletionDefaultsRecord r = KC__DELETION_DEFAULTS_RECORD__INIT;
+    Kc__DeletionDefaultsRecord__File items[TOY_BROKERS_MAX];
+    Kc__DeletionDefaultsRecord__File *list[TOY_BROKERS_MAX];
+    for (size_t key = 0; key < META_DELETION_KEYS; key++)
+        cluster.values[key] = value;
+    r.cluster = cluster.values;
+    r.n_cluster = META_DELETION_KEYS;
+    r.files = list;
+    for (int32_t id = 1; id <= nodes; id++) {
+        Kc__DeletionDefaultsRecord__File *f = list[r.n_files++] = &items[id - 1];
+        kc__deletion_defaults_record__file__init(f);
+        f->has_node_id = f->has_directory_id = true;
+        f->node_id = id;
+        f->directory_id = kc_uuid_field(&t->brokers[id].directory);
+        f->values = files[id].values;
+        f->n_values = META_DELETION_KEYS;
+    }
+    meta_records_add(&t->result.records, META_RECORD(DELETION_DEFAULTS, .deletion_defaults = &r));
+    (void)toy_commit(t);
 }
 
-START_TEST(first_record__needs_the_level_and_all_files_and_keeps_most)
+START_TEST(first_record__needs_all_files_and_keeps_most)
 {
     struct toy *t = toy_up(3);
     set_file(1, HOUR);
     set_file(2, HOUR);
     set_file(3, WEEK);
     (void)toy_topic(t, "t", "1", NULL);
-    toy_finalize(t, META_KVORUM_V10);
-    ck_assert_uint_eq(record(t), 0);
-    toy_finalize(t, META_KVORUM_V11);
     set_file(3, UNHEARD);
     ck_assert_uint_eq(record(t), 0);
     set_file(3, WEEK);
@@ -116,7 +133,6 @@ START_TEST(nodes__that_join_change_nothing)
 START_TEST(empty_cluster__follows_its_longest_file)
 {
     struct toy *t = toy_up(3);
-    toy_finalize(t, META_KVORUM_V11);
     set_file(1, HOUR);
     set_file(2, HOUR);
     start(t, 3, FOREVER, false);
@@ -128,9 +144,9 @@ START_TEST(empty_cluster__follows_its_longest_file)
 
 START_TEST(node__that_is_replaced_is_no_edit)
 {
-    struct toy *t = cluster_at(META_KVORUM_V11, 3, WEEK);
-    start(t, 1, HOUR, false); /* level 11 does not record the edit */
-    toy_finalize(t, META_KVORUM_V12);
+    struct toy *t = cluster_with(3, WEEK);
+    set_file(1, HOUR);
+    record_as_level_11(t, WEEK, 3); /* which lacks the edit */
     start(t, 2, 2L * HOUR, false);
     start(t, 2, HOUR, true);
     start(t, 3, HOUR, true);
@@ -157,13 +173,12 @@ START_TEST(edit__applies_when_the_last_node_gets_the_value_with_a_new_disk)
     (void)toy_free(t);
 }
 
-START_TEST(level_12__keeps_what_any_file_kept)
+START_TEST(upgrade__keeps_what_any_file_kept_at_level_11)
 {
-    struct toy *t = cluster_at(META_KVORUM_V11, 3, HOUR);
+    struct toy *t = cluster_with(3, HOUR);
     start(t, 4, WEEK, false);
-    ck_assert_int_eq(retention(t), HOUR);
+    record_as_level_11(t, HOUR, 4);
     set_file(4, UNHEARD);
-    toy_finalize(t, META_KVORUM_V12);
     ck_assert(!meta_own_file_suffices(t->committed));
     ck_assert_uint_eq(record(t), 1);
     ck_assert(meta_own_file_suffices(t->committed));
@@ -231,10 +246,10 @@ START_TEST(replay__rejects_corrupt_records)
     (void)toy_free(t);
 }
 
-UNIT_MAIN("metadata_deletion", first_record__needs_the_level_and_all_files_and_keeps_most,
+UNIT_MAIN("metadata_deletion", first_record__needs_all_files_and_keeps_most,
           edits__apply_with_the_last_file, nodes__that_join_change_nothing,
           empty_cluster__follows_its_longest_file, node__that_is_replaced_is_no_edit,
           edit__applies_when_the_last_node_gets_the_value_with_a_new_disk,
-          level_12__keeps_what_any_file_kept, file__of_an_unheard_node_stays,
+          upgrade__keeps_what_any_file_kept_at_level_11, file__of_an_unheard_node_stays,
           trash__depends_only_on_the_voters, time__is_recorded_only_where_a_broker_can_be_alone,
           replay__rejects_corrupt_records)

@@ -88,7 +88,6 @@ static size_t parse(const char *names, struct meta_directory_report *ret)
 static int16_t send_registration(const char *names)
 {
     static char name[] = "kvorum.version";
-    static const struct meta_feature feature = {name, META_KVORUM_V1, META_KVORUM_LATEST};
     static const struct meta_endpoint endpoint = {name, name, 9092, 0};
     struct meta_directory_report list[DISKS];
     struct meta_log_report logs[LOGS_MAX];
@@ -101,7 +100,7 @@ static int16_t send_registration(const char *names)
                                         .boot_id = b->boot_id,
                                         .endpoints = &endpoint,
                                         .endpoints_count = 1,
-                                        .features = &feature,
+                                        .features = toy_features,
                                         .features_count = 1,
                                         .directories = list,
                                         .logs = logs};
@@ -135,10 +134,9 @@ static int16_t restart(const char *names)
     return KW_NONE;
 }
 
-static void begin_at(int16_t level)
+static void begin_empty(void)
 {
     t = toy_up(3);
-    toy_finalize(t, level);
     memset(&found_elsewhere, 0, sizeof(found_elsewhere));
     for (size_t i = 0; i < DISKS; i++) {
         disks[i] = (struct meta_directory_report){
@@ -151,7 +149,7 @@ static void begin_at(int16_t level)
 /* Partition 0 of each topic is in /a, and partition 1 in /b. */
 static void begin(void)
 {
-    begin_at(META_KVORUM_V8);
+    begin_empty();
     ck_assert_int_eq(restart("ab"), KW_NONE);
     (void)toy_topic(t, "three", "2,1,3;2,1,3", NULL);
     (void)toy_topic(t, "one", "2;2", NULL);
@@ -192,7 +190,6 @@ static const Kvorum__DirectoryResult *update(const Kvorum__DirectoryUpdate *q)
     return (const Kvorum__DirectoryResult *)result;
 }
 
-/* partition_epoch -1: as below kvorum.version 9. */
 static int32_t assign(const char *topic, int32_t index, char to, int32_t partition_epoch)
 {
     Kvorum__DirectoryUpdate q = KVORUM__DIRECTORY_UPDATE__INIT;
@@ -202,7 +199,7 @@ static int32_t assign(const char *topic, int32_t index, char to, int32_t partiti
     one.topic_id = kc_uuid_field(&meta_image_topic(t->committed, topic)->id);
     one.partition = index;
     one.directory_id = kc_uuid_field(&disks[to - 'a'].id);
-    one.has_partition_epoch = partition_epoch >= 0;
+    one.has_partition_epoch = true;
     one.partition_epoch = partition_epoch;
     q.moves = &list;
     q.n_moves = 1;
@@ -211,7 +208,7 @@ static int32_t assign(const char *topic, int32_t index, char to, int32_t partiti
 
 static int32_t move(const char *topic, int32_t index, char to)
 {
-    return assign(topic, index, to, -1);
+    return assign(topic, index, to, toy_partition(t, topic, 0)->partition_epoch);
 }
 
 static int32_t give_up(const char *path, bool force)
@@ -248,15 +245,10 @@ static const int32_t ALL[] = {1, 2, 3};
 #define AWAITED "leader -1 isr - elr 2 known -"
 #define LOST "leader -1 isr - elr - known 2"
 
-START_TEST(register__needs_level_8_for_several)
+START_TEST(register__records_paths_and_refuses_invalid_lists)
 {
-    begin_at(META_KVORUM_V7);
-    ck_assert_int_eq(restart("ab"), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(restart("b"), KW_UNSUPPORTED_VERSION);
+    begin_empty();
     ck_assert_int_eq(restart("a"), KW_NONE);
-    ck_assert_ptr_null(directory('a')->path); /* the record is the old one */
-    toy_finalize(t, META_KVORUM_V8);
-    ck_assert_int_eq(send_registration("a"), KW_NONE);
     ck_assert_str_eq(directory('a')->path, "/a");
     ck_assert(!broker()->fenced);
     ck_assert_int_eq(restart("AB"), KW_INVALID_REGISTRATION);
@@ -350,7 +342,6 @@ START_TEST(stall__and_a_slow_disk_move_only_their_own_leaders)
     toy_assert_state(t, "three", 1, WITHOUT_BROKER);
     toy_assert_state(t, "one", 1, ONLY_COPY);
     ck_assert_int_eq(toy_alter(t, "three", 1, ALL, 3), KW_INELIGIBLE_REPLICA);
-    ck_assert_int_eq(move("three", 0, 'b'), KW_KAFKA_STORAGE_ERROR);
     t->config.slow_disk = (struct meta_slow_disk_config){10, 30000, 5 << 20};
     toy_take_over(t, ALL, 3);
     toy_tick(t);
@@ -432,29 +423,11 @@ START_TEST(removal__needs_an_offline_directory_and_force_for_a_last_copy)
 }
 END_TEST
 
-START_TEST(move__leaves_the_isr_only_above_the_minimum)
+START_TEST(assignment__needs_a_known_directory_and_replica)
 {
     begin();
-    ck_assert_int_eq(move("one", 0, 'b'), KW_NOT_ENOUGH_REPLICAS);
-    ck_assert_int_eq(move("one", 0, 'a'), KW_NONE);
     ck_assert_int_eq(move("three", 0, 'c'), KW_LOG_DIR_NOT_FOUND);
     ck_assert_int_eq(move("three", 7, 'b'), KW_REPLICA_NOT_AVAILABLE);
-    ck_assert_int_eq(toy_alter(t, "three", 0, ALL, 2), KW_NONE);
-    ck_assert_int_eq(move("three", 0, 'b'), KW_REPLICA_NOT_AVAILABLE);
-    ck_assert_int_eq(toy_alter(t, "three", 0, ALL, 3), KW_NONE);
-    cordon("/b");
-    ck_assert_int_eq(move("three", 0, 'b'), KW_INVALID_REPLICA_ASSIGNMENT);
-    cordon(NULL);
-    ck_assert_int_eq(move("three", 0, 'b'), KW_NONE);
-    toy_assert_state(t, "three", 0, WITHOUT_BROKER);
-    ck_assert_int_eq(toy_alter(t, "three", 0, ALL, 3), KW_NONE);
-    int32_t epoch = toy_partition(t, "three", 0)->leader_epoch;
-    ck_assert_int_eq(move("three", 0, 'a'), KW_NONE); /* as a follower */
-    ck_assert_int_eq(toy_partition(t, "three", 0)->leader_epoch, epoch + 1);
-    found_elsewhere.topic = "three";
-    found_elsewhere.disk = 'b';
-    ck_assert_int_eq(restart("ab"), KW_NONE);
-    ck_assert_int_eq(directory_of("three", 0), 'a'); /* the move goes on */
     toy_free(t);
 }
 END_TEST
@@ -486,9 +459,6 @@ START_TEST(assignment__keeps_the_isr_and_holds_in_one_partition_epoch)
 {
     begin();
     const struct meta_partition before = *toy_partition(t, "one", 0);
-    ck_assert_int_eq(assign("one", 0, 'b', before.partition_epoch), KW_REPLICA_NOT_AVAILABLE);
-    toy_finalize(t, META_KVORUM_V9);
-    ck_assert_int_eq(move("three", 0, 'b'), KW_REPLICA_NOT_AVAILABLE);
     ck_assert_int_eq(assign("one", 0, 'a', before.partition_epoch), KW_NONE);
     ck_assert_int_eq(assign("one", 0, 'b', before.partition_epoch), KW_REPLICA_NOT_AVAILABLE);
     ck_assert_int_eq(assign("one", 0, 'b', before.partition_epoch + 1), KW_NONE);
@@ -509,7 +479,6 @@ START_TEST(log_elsewhere__is_current_only_if_its_directory_closed_it_last)
                  {0, 1, "b", AWAITED},   {1, 0, "b", AWAITED},    {0, 1, "ab", LOST}};
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
         begin();
-        toy_finalize(t, META_KVORUM_V9);
         found_elsewhere.topic = "one";
         found_elsewhere.disk = 'b';
         found_elsewhere.origin = disks[cases[i].origin].id;
@@ -541,7 +510,7 @@ START_TEST(snapshot__keeps_the_directories)
 }
 END_TEST
 
-UNIT_MAIN("directories", register__needs_level_8_for_several,
+UNIT_MAIN("directories", register__records_paths_and_refuses_invalid_lists,
           placement__spreads_replicas_and_leaders,
           failure__takes_only_its_own_replicas_and_they_return,
           absence__loses_nothing_and_an_empty_directory_is_forgotten,
@@ -551,7 +520,7 @@ UNIT_MAIN("directories", register__needs_level_8_for_several,
           replacement__that_fails_at_first_takes_over_later, rollback__loses_only_its_own_replicas,
           rollback__is_judged_by_the_assigned_copy,
           removal__needs_an_offline_directory_and_force_for_a_last_copy,
-          move__leaves_the_isr_only_above_the_minimum,
+          assignment__needs_a_known_directory_and_replica,
           log_elsewhere__is_trusted_only_after_a_clean_stop_of_both,
           assignment__keeps_the_isr_and_holds_in_one_partition_epoch,
           log_elsewhere__is_current_only_if_its_directory_closed_it_last,

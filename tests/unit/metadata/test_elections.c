@@ -49,8 +49,9 @@ START_TEST(fence__two_at_once_both_stay_eligible)
     toy_kill(t, 3);
     toy_tick(t);
     toy_assert_state(t, "a", 0, "leader -1 isr - elr 2,3 known -");
-    /* 4.5: either may lead when it is back. */
+    /* 4.5: either may lead when it is back, but the other one first waits for the last leader. */
     toy_join(t, 3);
+    toy_run(t, 31000);
     toy_assert_state(t, "a", 0, "leader 3 isr 3 elr - known -");
     (void)toy_free(t);
 }
@@ -241,6 +242,9 @@ START_TEST(elect__weak_topic_that_lost_all_members)
     toy_assert_state(t, "weak", 0, "leader -1 isr - elr - known 2,3");
     t->allow_unclean = true;
     toy_unfence(t, 3);
+    toy_respond(t, 2, 70);
+    toy_assert_state(t, "weak", 0, "leader -1 isr - elr - known 2,3");
+    toy_respond(t, 3, 90);
     toy_assert_state(t, "weak", 0, "leader 3 isr 3 elr - known -");
     const struct meta_partition *p = toy_partition(t, "weak", 0);
     ck_assert_int_eq(p->last_unclean_epoch, p->leader_epoch);
@@ -286,6 +290,8 @@ START_TEST(elect__weak_topic_whose_last_member_lost_its_log)
                          KW_NONE);
         t->allow_any = true;
         toy_tick(t);
+        toy_respond(t, 2, 1);
+        toy_respond(t, 3, 100);
         toy_assert_state(t, "weak", 0, "leader 3 isr 3 elr - known -");
         (void)toy_free(t);
     }
@@ -354,12 +360,10 @@ START_TEST(flush_messages__turned_strong_is_unsynced_first)
 }
 END_TEST
 
-/* At kvorum.version 1, only the topic's own config enables unclean election. */
 START_TEST(elect__unclean_by_topic_config)
 {
     struct toy *t = toy_up(3);
     (void)toy_topic(t, "a", "2,3", "min.insync.replicas=1,flush.messages=5");
-    ck_assert_int_eq(toy_set_config(t, NULL, "unclean.leader.election.enable", "true"), KW_NONE);
     toy_kill(t, 2);
     toy_tick(t);
     toy_kill(t, 3);
@@ -370,6 +374,7 @@ START_TEST(elect__unclean_by_topic_config)
     ck_assert_int_eq(toy_set_config(t, "a", "unclean.leader.election.enable", "true"), KW_NONE);
     t->allow_any = true;
     toy_tick(t);
+    toy_respond(t, 2, 100);
     toy_assert_state(t, "a", 0, "leader 2 isr 2 elr - known -");
     ck_assert_int_eq(toy_partition(t, "a", 0)->last_unclean_epoch,
                      toy_partition(t, "a", 0)->leader_epoch);

@@ -12,8 +12,6 @@ static struct toy *t;
 static void lead_alone(void)
 {
     t = toy_up(4);
-    if (!meta_kvorum_at_least(t->committed, META_KVORUM_V14))
-        toy_finalize(t, META_KVORUM_V14);
     (void)toy_topic(t, "a", "3,2", "min.insync.replicas=2");
     toy_kill(t, 3);
     toy_tick(t);

@@ -216,19 +216,15 @@ static struct kb_uuid delete_topic(const char *name)
 static void begin(void)
 {
     t = toy_up(3);
-    toy_finalize(t, META_KVORUM_V7);
     ck_assert_int_eq(create("old", "kafka:9092"), KW_NONE);
     ck_assert_int_eq(sync_topic("a", 2), KW_NONE);
 }
 
 /* ---- mirrors and their topics ---- */
 
-START_TEST(create__needs_the_level_and_valid_settings_and_is_repeatable)
+START_TEST(create__needs_valid_settings_and_is_repeatable)
 {
     t = toy_up(3);
-    toy_finalize(t, META_KVORUM_V6);
-    ck_assert_int_eq(create("old", "kafka:9092"), KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V7);
     ck_assert_int_eq(act(ACTION(PAUSE)), KW_RESOURCE_NOT_FOUND);
     ck_assert_int_eq(create("../old", "kafka:9092"), KW_INVALID_REQUEST);
     ck_assert_int_eq(create(".old", "kafka:9092"), KW_INVALID_REQUEST);
@@ -440,14 +436,12 @@ static int32_t hand_over(int32_t broker, uint64_t changed_index, ProtobufCBinary
                                                  .n_handovers = 1});
 }
 
-START_TEST(handover__needs_the_level_and_the_pollers_word_and_outlasts_a_resume)
+START_TEST(handover__needs_the_pollers_word_and_outlasts_a_resume)
 {
     ProtobufCBinaryData id = {1, (uint8_t *)kc_str("g")};
     Kvorum__MirrorRequest__Selection s = {.groups = &id, .n_groups = 1};
     const Kvorum__MirrorRequest promote = {.action_case = ACTION(PROMOTE), .promote = &s};
     begin();
-    ck_assert_int_eq(request(promote), KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V13);
     ck_assert_int_eq(request(promote), KW_NONE);
     uint64_t cancelled = mirror()->changed_index;
     ck_assert_int_eq(act(ACTION(RESUME)), KW_NONE);
@@ -664,9 +658,6 @@ START_TEST(alter__keeps_the_cluster_and_every_copy)
 {
     Kvorum__MirrorUpdate found = {.source_brokers = kc_str("b:1"), .started = 1};
     begin();
-    ck_assert_int_eq(ALTER(.source = kc_str("new:1")), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(update(1, found), KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V9);
     ck_assert_int_eq(ALTER(.source = kc_str("")), KW_INVALID_REQUEST);
     ck_assert_int_eq(ALTER(.exclude_groups = kc_str("(")), KW_INVALID_REQUEST);
     ck_assert_int_eq(ALTER(.source_cluster_id = kc_str("other")), KW_INCONSISTENT_CLUSTER_ID);
@@ -706,7 +697,6 @@ START_TEST(deletion__is_followed_only_into_the_trash)
     const Kvorum__MirrorPartitionUpdate gone = {.halt_reason = kc_str("deleted"),
                                                 .halt_message = kc_str("gone")};
     begin();
-    toy_finalize(t, META_KVORUM_V9);
     const struct kb_uuid id = topic("a")->id;
     Kvorum__MirrorTopicUpdate *item = &(Kvorum__MirrorTopicUpdate){
         .has_topic_id = 1, .topic_id = kc_uuid_field(&id), .deleted = 1};
@@ -756,7 +746,7 @@ START_TEST(replay__refuses_a_writable_topic_without_seals_and_a_way_back)
 }
 END_TEST
 
-UNIT_MAIN("metadata_mirror", create__needs_the_level_and_valid_settings_and_is_repeatable,
+UNIT_MAIN("metadata_mirror", create__needs_valid_settings_and_is_repeatable,
           alter__keeps_the_cluster_and_every_copy, deletion__is_followed_only_into_the_trash,
           topics__are_never_adopted_and_never_internal,
           topics__follow_the_source_and_not_the_clients,
@@ -764,7 +754,7 @@ UNIT_MAIN("metadata_mirror", create__needs_the_level_and_valid_settings_and_is_r
           source_epochs__stay_right_for_a_former_leaders_tail,
           halt__comes_from_the_present_leader_and_lasts_until_resume,
           promote__seals_only_what_the_poller_has_checked,
-          handover__needs_the_level_and_the_pollers_word_and_outlasts_a_resume,
+          handover__needs_the_pollers_word_and_outlasts_a_resume,
           failover__makes_a_topic_writable_with_its_last_seal,
           repeat__does_not_undo_a_later_command, deleted_copy__returns_only_by_recopy,
           restored_copy__is_sealed_and_leaves_its_mirror, quorum_recovery__stops_all_copying,

@@ -12,7 +12,6 @@ static struct toy *t;
 static void begin(const char *assignment, const char *configs)
 {
     t = toy_up(5);
-    toy_finalize(t, META_KVORUM_V3);
     (void)toy_topic(t, "a", assignment, configs);
 }
 
@@ -184,9 +183,7 @@ START_TEST(unclean_election__takes_an_unfinished_copy_only_on_request)
         .election_type = 1, .topic_partitions = &topic, .topic_partitions_count = 1};
     struct kw_elect_leaders_response resp;
     t->allow_any = true;
-    ck_assert_int_eq(
-        meta_controller_elect_leaders(t->c, t->now_ms, 2, NULL, &req, &t->arena, &t->result, &resp),
-        0);
+    toy_elect_leaders(t, &req, 3, &resp);
     (void)toy_commit(t);
     toy_tick(t);
     ck_assert_str_eq(listed(), "3");
@@ -237,8 +234,6 @@ START_TEST(request__refusals_change_nothing)
     static const char *const invalid[] = {"", "11", "17", "5", "14"};
     t = toy_up(5);
     (void)toy_topic(t, "a", "1,2", NULL);
-    ck_assert_int_eq(request("a", 0, "13", true, 1), KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V3);
     kill_broker(5);
     struct meta_heartbeat_request full = toy_beat(t, 4);
     full.disk_full = true;

@@ -65,7 +65,6 @@ START_TEST(recover__counts_replicas_that_were_being_added)
     struct kw_alter_partition_reassignments_request request = {.topics = &topic, .topics_count = 1};
     struct kw_alter_partition_reassignments_response response;
     t = toy_up(3);
-    toy_finalize(t, META_KVORUM_V3);
     (void)toy_topic(t, "a", "1", NULL);
     (void)meta_controller_reassign(t->c, t->now_ms, &request, &t->arena, &t->result, &response);
     (void)toy_commit(t);

@@ -63,7 +63,6 @@ static int16_t create_topic(struct toy *t)
 START_TEST(step__waits_while_no_broker_can_take_a_topic)
 {
     struct toy *t = toy_new(3);
-    toy_finalize(t, META_KVORUM_V8);
     toy_join(t, 1);
     ck_assert_int_eq(begin_restore(t), KW_NONE);
     toy_kill(t, 1);

@@ -103,7 +103,6 @@ static void setup(void)
     period = (struct meta_trash_period){100, 900};
     kb_arena_init(&arena, 1 << 20);
     t = toy_up(3);
-    toy_finalize(t, META_KVORUM_V9);
     t->allow_unclean = true;
     topic_id = toy_topic(t, "orders", "1,2,3", NULL)->id;
     ck_assert_int_eq(request((Kvorum__MirrorRequest){.action_case = ACTION(CREATE), .create = &s}),

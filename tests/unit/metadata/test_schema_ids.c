@@ -53,8 +53,6 @@ static int32_t update(int32_t broker, int32_t highest, bool reserve)
 START_TEST(ids__never_fall)
 {
     begin(CLOCK);
-    ck_assert_int_eq(update(1, 0, true), -KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V9);
     ck_assert_int_eq(update(1, 0, false), 0);
     ck_assert_int_eq(update(1, 0, true), 1);
     ck_assert_int_eq(update(2, 1, true), -KW_FENCED_LEADER_EPOCH);
@@ -64,14 +62,14 @@ START_TEST(ids__never_fall)
     t = toy_free(t);
 }
 
-START_TEST(legacy_ids__end_when_level_10_is_finalized)
+START_TEST(legacy_ids__end_when_the_stored_level_rises)
 {
     for (int32_t legacy = 0; legacy <= 7; legacy += 7) {
         begin(CLOCK);
         toy_finalize(t, META_KVORUM_V9);
         ck_assert_int_eq(update(1, legacy, false), legacy);
         ck_assert_int_eq(meta_highest_legacy_schema_id(t->committed), INT32_MAX);
-        toy_finalize(t, META_KVORUM_V10);
+        toy_finalize(t, META_KVORUM_FLOOR);
         ck_assert_int_eq(update(1, 0, true), legacy + 1);
         ck_assert_int_eq(meta_highest_legacy_schema_id(t->committed), legacy);
         t = toy_free(t);
@@ -84,7 +82,6 @@ static int32_t first_id(int32_t highest, int64_t clock)
     Kc__SchemaIdsRecord ids = KC__SCHEMA_IDS_RECORD__INIT;
     Kc__Record record = KC__RECORD__INIT;
     begin(clock);
-    toy_finalize(t, META_KVORUM_V9);
     ids.has_highest = ids.has_origin = true;
     ids.highest = highest;
     ids.origin = 7;
@@ -110,5 +107,5 @@ START_TEST(skip__parts_two_restores_by_their_times)
     ck_assert_int_le(first_id(5, INT64_C(1) << 40), 1 << 30);
 }
 
-UNIT_MAIN("metadata_schema_ids", ids__never_fall, legacy_ids__end_when_level_10_is_finalized,
+UNIT_MAIN("metadata_schema_ids", ids__never_fall, legacy_ids__end_when_the_stored_level_rises,
           skip__parts_two_restores_by_their_times)

@@ -53,8 +53,6 @@ static struct meta_image *reloaded(const struct meta_image *image)
 START_TEST(alter__applies_all_changes_of_a_user_or_none)
 {
     struct toy *t = toy_up(1);
-    ck_assert_int_eq(ALTER(t, {"a", 1, 4096}), KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V2);
     ck_assert_int_eq(ALTER(t, {"", 1, 4096}), KW_UNACCEPTABLE_CREDENTIAL);
     ck_assert_int_eq(ALTER(t, {"a\n", 1, 4096}), KW_UNACCEPTABLE_CREDENTIAL);
     ck_assert_int_eq(ALTER(t, {"a", 1, 4095}), KW_UNACCEPTABLE_CREDENTIAL);
@@ -87,7 +85,6 @@ START_TEST(describe__lists_all_or_the_named_users)
         {KW_STR("a")}, {KW_STR("x")}, {KW_STR("a")}, {KW_STR("b")}};
     struct kw_describe_user_scram_credentials_request req = {.users = users, .users_count = -1};
     struct kw_describe_user_scram_credentials_response resp;
-    toy_finalize(t, META_KVORUM_V2);
     ck_assert_int_eq(ALTER(t, {"b", 2, 5000}, {"a", 2, 4096}, {"a", 1, 4096}), KW_NONE);
     ck_assert_int_eq(meta_describe_scram(t->committed, &req, &t->arena, &resp), 0);
     ck_assert_int_eq(resp.results_count, 2);
@@ -112,8 +109,6 @@ static size_t seed(struct toy *t)
 START_TEST(seed__a_deleted_first_user_does_not_return)
 {
     struct toy *t = toy_up(1);
-    ck_assert_uint_eq(seed(t), 0);
-    toy_finalize(t, META_KVORUM_V2);
     ck_assert_uint_eq(seed(t), 1);
     toy_take_over(t, NULL, 0);
     ck_assert_uint_eq(seed(t), 0);

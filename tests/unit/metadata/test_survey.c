@@ -14,7 +14,6 @@ static struct toy *t;
 static void begin(const char *configs)
 {
     t = toy_up(5);
-    toy_finalize(t, META_KVORUM_V6);
     (void)toy_topic(t, "a", "2,3,4,5", configs);
     ck_assert_int_eq(toy_set_config(t, "a", "min.insync.replicas", "1"), KW_NONE);
     ck_assert_int_eq(toy_alter(t, "a", 0, (int32_t[]){2}, 1), KW_NONE);

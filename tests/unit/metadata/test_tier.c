@@ -23,7 +23,6 @@ static void join(int32_t id)
 static void begin(void)
 {
     t = toy_new(3);
-    toy_finalize(t, META_KVORUM_V8);
     for (int32_t id = 1; id <= 3; id++)
         join(id);
     (void)toy_topic(t, "a", "1,2,3;2,3,1", ENABLE "=true");
@@ -149,8 +148,6 @@ START_TEST(folder__takes_markers_in_order_and_survives_snapshots_and_recoveries)
     begin();
     uint64_t first = r.folder = meta_bucket_folder(t->committed);
     r.has_folder = r.has_generation = r.has_token = true;
-    ck_assert_int_eq(send_record(1, &record), KW_INVALID_REQUEST);
-    toy_finalize(t, META_KVORUM_V9);
     ck_assert_int_eq(send_record(1, &record), KW_INVALID_UPDATE_VERSION);
     r.generation = 1;
     ck_assert_int_eq(send_record(1, &record), KW_NONE);
@@ -207,15 +204,12 @@ END_TEST
 
 /* ---- configs ---- */
 
-START_TEST(enable__needs_the_level_and_every_broker)
+START_TEST(enable__needs_every_broker)
 {
     t = toy_new(3);
-    toy_finalize(t, META_KVORUM_V7);
     join(1);
     join(2);
     (void)toy_topic(t, "a", "1,2", NULL);
-    ck_assert_int_eq(toy_set_config(t, "a", ENABLE, "true"), KW_INVALID_CONFIG);
-    toy_finalize(t, META_KVORUM_V8);
     toy_join(t, 3);
     ck_assert_int_eq(meta_broker_without(t->committed, META_ABILITY_TIERING), 3);
     ck_assert_int_eq(toy_set_config(t, "a", ENABLE, "true"), KW_INVALID_CONFIG);
@@ -376,7 +370,7 @@ END_TEST
 
 UNIT_MAIN("metadata_tier", record__continues_the_objects_or_drops_them, bucket_id__is_set_once,
           folder__takes_markers_in_order_and_survives_snapshots_and_recoveries,
-          record__counts_once_and_only_from_the_leader, enable__needs_the_level_and_every_broker,
+          record__counts_once_and_only_from_the_leader, enable__needs_every_broker,
           configs__follow_kafkas_rules, disable__empties_the_tier_and_fences_an_upload,
           trash__keeps_the_record_until_the_topic_is_gone_for_good,
           recover__makes_every_record_stale)

@@ -402,8 +402,9 @@ START_TEST(create__starts_above_the_epochs_of_a_deleted_topic)
     struct kb_buf snapshot = {0};
     (void)toy_topic(t, "a", "1,2;3,2", NULL);
     (void)toy_topic(t, "b", "1", NULL);
+    toy_finalize(t, META_KVORUM_V1); /* whose snapshots lack the deleted topics */
     ck_assert_int_eq(create_again(t, "b"), 0);
-    toy_finalize(t, META_KVORUM_V2);
+    toy_finalize(t, META_KVORUM_FLOOR);
     toy_kill(t, 3);
     toy_tick(t);
     ck_assert_int_eq(toy_partition(t, "a", 1)->leader_epoch, 1);
@@ -429,7 +430,6 @@ END_TEST
 START_TEST(delete__remembers_the_last_1024_names)
 {
     struct toy *t = toy_up(1);
-    toy_finalize(t, META_KVORUM_V2);
     for (int i = 0; i <= 1024; i++) {
         char name[16];
         (void)snprintf(name, sizeof(name), "t%d", i);
@@ -529,9 +529,7 @@ static int16_t elect(struct toy *t, int8_t type, const char *topic, int32_t part
     req.election_type = type;
     req.topic_partitions = topic != NULL ? &named : NULL;
     req.topic_partitions_count = topic != NULL ? 1 : -1;
-    ck_assert_int_eq(
-        meta_controller_elect_leaders(t->c, t->now_ms, 2, NULL, &req, &t->arena, &t->result, &resp),
-        0);
+    toy_elect_leaders(t, &req, 2, &resp);
     if (t->result.notes.size > 0)
         t->allow_any = true;
     (void)toy_commit(t);

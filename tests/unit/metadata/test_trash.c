@@ -9,7 +9,6 @@ static struct kw_str why;
 static struct toy *begin(void)
 {
     struct toy *t = toy_up(3);
-    toy_finalize(t, META_KVORUM_V6);
     return t;
 }
 
@@ -69,7 +68,7 @@ START_TEST(restore__keeps_id_replicas_and_configs_in_a_new_epoch)
     const struct meta_topic *b = meta_image_topic_by_id(t->committed, &id);
     ck_assert_str_eq(meta_configs_get(&b->configs, "retention.ms"), "5");
     ck_assert_uint_eq(b->partitions_count, 2);
-    ck_assert_int_eq(b->restored_ms, 0); /* an older release would not keep it */
+    ck_assert_int_eq(b->restored_ms, 500);
     ck_assert_int_eq(b->partitions[1]->replicas[0], 3);
     ck_assert_int_gt(b->partitions[1]->leader_epoch, 0);
     ck_assert(meta_partition_is_restoring(b->partitions[1]));
@@ -83,7 +82,6 @@ END_TEST
 START_TEST(restore__replaces_a_broker_that_was_unregistered)
 {
     struct toy *t = begin();
-    toy_finalize(t, META_KVORUM_V9);
     toy_join(t, 4);
     (void)toy_topic(t, "a", "4,2,1", NULL);
     (void)toy_topic(t, "c", "1,2,3,4", NULL);
@@ -144,10 +142,6 @@ START_TEST(strays__lead_the_replicas_of_a_new_topic)
     const struct meta_stray_source sources[] = {
         {2, 3, 41, "x", {{0}}}, {0, 2, 7, "y", {{0}}}, {0, 1, 7, "z", {{0}}}};
     struct toy *t = toy_up(3);
-    ck_assert_int_eq(
-        meta_controller_restore_strays(t->c, "a", sources, 2, &t->arena, &t->result, &why),
-        KW_UNSUPPORTED_VERSION);
-    toy_finalize(t, META_KVORUM_V6);
     ck_assert_int_eq(
         meta_controller_restore_strays(t->c, "a", sources, 3, &t->arena, &t->result, &why),
         KW_INVALID_REQUEST);

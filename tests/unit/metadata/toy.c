@@ -1,6 +1,7 @@
 #include "tests/unit/metadata/toy.h"
 
 #include "coordinator/metadata/controller_private.h"
+#include "coordinator/metadata/survey.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -147,6 +148,7 @@ struct toy *toy_new(int voters)
     struct meta_founding founding = {
         .cluster_id = "toy-cluster", .voters = list, .voters_count = (size_t)voters};
     meta_records_add_founding(&t->result.records, &founding);
+    meta_records_add_feature(&t->result.records, META_FEATURE_KVORUM, META_KVORUM_LATEST);
     (void)toy_commit(t);
     toy_tick(t);
     ck_assert(!meta_controller_scanning(t->c));
@@ -222,6 +224,11 @@ void toy_take_over(struct toy *t, const int32_t *linked, size_t count)
 /* ---- brokers ------------------------------------------------------------------------------------
  */
 
+static char level_name[] = "kvorum.version";
+static char tiering_name[] = META_ABILITY_TIERING;
+const struct meta_feature toy_features[] = {{level_name, META_KVORUM_FLOOR, META_KVORUM_LATEST},
+                                            {tiering_name, 0, 0}};
+
 static size_t make_reports(struct toy *t, int32_t id, const struct toy_start *how,
                            struct meta_log_report **ret)
 {
@@ -251,10 +258,6 @@ static struct meta_register_request make_request(struct toy *t, int32_t id,
                                                  const struct meta_endpoint *endpoint)
 {
     const struct toy_broker *b = &t->brokers[id];
-    static char name[] = "kvorum.version";
-    static char tiering[] = META_ABILITY_TIERING;
-    static const struct meta_feature features[] = {{name, META_KVORUM_V1, META_KVORUM_LATEST},
-                                                   {tiering, 0, 0}};
     return (struct meta_register_request){
         .broker_id = id,
         .cluster_id = "toy-cluster",
@@ -266,8 +269,8 @@ static struct meta_register_request make_request(struct toy *t, int32_t id,
         .rack = b->rack,
         .endpoints = endpoint,
         .endpoints_count = 1,
-        .features = features,
-        .features_count = b->tiering ? 2 : meta_kvorum_at_least(t->committed, META_KVORUM_V3),
+        .features = toy_features,
+        .features_count = b->tiering ? 2 : 1,
         .creations_synced_index = how->creations_synced != 0 ? how->creations_synced
                                                              : meta_image_last_index(t->committed),
     };
@@ -357,6 +360,49 @@ void toy_join(struct toy *t, int32_t id)
 {
     ck_assert_int_eq(toy_start(t, id, NULL), KW_NONE);
     toy_unfence(t, id);
+}
+
+static void answer_survey(struct toy *t, struct meta_survey *survey, int32_t id, int64_t end_offset)
+{
+    size_t count = 0;
+    struct meta_survey_key *keys = meta_survey_ask(survey, id, t->now_ms, &count);
+    ck_assert_uint_eq(count, 1);
+    const struct meta_partition *p = meta_image_partition(t->committed, &keys->topic_id,
+                                                          keys->partition);
+    Kvorum__LogInfoResponse__Item item = {
+        .has_topic_id = true,
+        .topic_id = {sizeof(keys->topic_id), keys->topic_id.bytes},
+        .partition = p->index,
+        .leader_epoch = p->leader_epoch,
+        .log_end = end_offset,
+        .epochs = (int32_t[]){0},
+        .epoch_ends = &end_offset,
+        .n_epochs = 1,
+        .n_epoch_ends = 1,
+    };
+    Kvorum__LogInfoResponse__Item *items[] = {&item};
+    meta_survey_take(survey, id,
+                     &(Kvorum__LogInfoResponse){
+                         .broker_epoch = t->brokers[id].epoch, .n_items = 1, .items = items});
+    (void)kb_free(keys);
+}
+
+void toy_respond(struct toy *t, int32_t id, int64_t end_offset)
+{
+    answer_survey(t, t->c->survey, id, end_offset);
+    toy_tick(t);
+}
+
+void toy_elect_leaders(struct toy *t, const struct kw_elect_leaders_request *req, int32_t responder,
+                       struct kw_elect_leaders_response *ret)
+{
+    struct meta_survey *survey = meta_survey_for_elect_leaders(t->c, 2, req);
+    if (survey != NULL && t->brokers[responder].up)
+        answer_survey(t, survey, responder, 100);
+    ck_assert_int_eq(
+        meta_controller_elect_leaders(t->c, t->now_ms, 2, survey, req, &t->arena, &t->result, ret),
+        0);
+    (void)meta_survey_free(survey);
 }
 
 void toy_kill(struct toy *t, int32_t id)

@@ -4,7 +4,7 @@
 #include <check.h>
 
 #include "coordinator/metadata/controller.h"
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "coordinator/metadata/image.h"
 #include "coordinator/metadata/query.h"
 #include "coordinator/metadata/topic_config.h"
@@ -49,7 +49,8 @@ struct toy *toy_up(int voters);
 struct toy *toy_free(struct toy *t);
 /* Replay and check what result holds; returns the number of records. */
 size_t toy_commit(struct toy *t);
-/* Raise kvorum.version, which starts at 1. */
+/* Record another kvorum.version than the newest, at which toy_new founds the cluster. Below the
+ * floor, that changes only how the following records are replayed. */
 void toy_finalize(struct toy *t, int16_t level);
 /* Move the clock and tick until nothing comes; brokers that are up are heard. */
 void toy_run(struct toy *t, uint64_t ms);
@@ -58,6 +59,8 @@ void toy_tick(struct toy *t);
 /* Another controller takes over: a new one over the committed image, nobody linked but `linked`. */
 void toy_take_over(struct toy *t, const int32_t *linked, size_t count);
 
+/* What a broker of this build announces, and then the ability of tiering. */
+extern const struct meta_feature toy_features[];
 /* Start (or restart) a broker process and register it. logs: its reports; NULL = whole logs of all
  * its replicas at (leader epoch, 100). Returns the error. */
 struct toy_start {
@@ -77,6 +80,12 @@ void toy_report_again(struct toy *t, int32_t id);
 void toy_unfence(struct toy *t, int32_t id);
 /* toy_start + toy_unfence, clean. */
 void toy_join(struct toy *t, int32_t id);
+/* Answer the controller's survey of one partition for an unclean election, and tick. */
+void toy_respond(struct toy *t, int32_t id, int64_t end_offset);
+/* ElectLeaders, without a commit. If it needs a survey, only `responder` answers, and only if up.
+ */
+void toy_elect_leaders(struct toy *t, const struct kw_elect_leaders_request *req, int32_t responder,
+                       struct kw_elect_leaders_response *ret);
 /* The process is gone: its link is refused. Without the tick. */
 void toy_kill(struct toy *t, int32_t id);
 struct meta_heartbeat_request toy_beat(struct toy *t, int32_t id);

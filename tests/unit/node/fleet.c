@@ -22,6 +22,7 @@ static void adjust(struct node_config *c)
     const struct fleet_node *f = &fleet[c->node_id];
     c->cluster_id = f->cluster_id != NULL ? kb_strdup(f->cluster_id) : NULL;
     c->kvorum_version_max = f->level_max;
+    c->features_withheld |= f->features_withheld;
     c->observer = f->broker_only;
     c->controller_only = f->controller_only;
     c->solo_bootstrap_delay_ms = f->solo_delay_ms;

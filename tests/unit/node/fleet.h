@@ -22,6 +22,7 @@ struct fleet_node {
     bool shares_port;        /* the node has no controller listener */
     const char *password;    /* of its SASL login to other nodes; NULL = it has none */
     int16_t level_max;
+    uint32_t features_withheld; /* as in node_config */
     bool broker_only;
     bool controller_only;
     bool by_id; /* servers stands for controller.quorum.voters */

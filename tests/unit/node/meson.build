@@ -18,7 +18,7 @@ foreach name : ['task', 'metadata_hold', 'move', 'stop', 'handover', 'groups', '
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach
-foreach name : ['bootstrap', 'features', 'share_groups', 'membership', 'topology', 'quorum_recovery']
+foreach name : ['bootstrap', 'features', 'floor', 'share_groups', 'membership', 'topology', 'quorum_recovery']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c',
     dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 120)
 endforeach

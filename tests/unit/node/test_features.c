@@ -6,8 +6,11 @@
 #include "broker/node/quorum/identity.h"
 #include "broker/node/controller/controller.h"
 #include "broker/node/private.h"
+#include "coordinator/metadata/floor.h"
 
 #define FEATURE "kvorum.version"
+#define OLD META_KVORUM_FLOOR
+#define NEW META_KVORUM_LATEST
 #define VOTE_PATH SIM_SOLO_DIR "/__cluster_metadata-0/quorum-state"
 
 static struct sim_client *client; /* talks to node 1 */
@@ -50,8 +53,8 @@ static void run_as(const char *ids, int16_t level_max)
 static void begin_upgraded(uint64_t seed)
 {
     begin(seed);
-    run_as("123", 1);
-    run_as("123", 2);
+    run_as("123", OLD);
+    run_as("123", NEW);
     fleet_expect_cluster("123");
 }
 
@@ -95,10 +98,10 @@ START_TEST(bootstrap__takes_the_newest_level_of_all_founders)
 {
     for (int old = 0; old <= 3; old++) { /* 0: none */
         begin(1);
-        fleet[old].level_max = 1;
+        fleet[old].level_max = OLD;
         fleet_start("123");
         fleet_expect_cluster("123");
-        ck_assert_int_eq(level_at(1), old == 0 ? META_KVORUM_LATEST : 1);
+        ck_assert_int_eq(level_at(1), old == 0 ? META_KVORUM_LATEST : OLD);
         end();
     }
 }
@@ -108,33 +111,20 @@ START_TEST(finalize__waits_for_every_node)
 {
     begin_upgraded(1);
     fleet[4].broker_only = true;
-    run_as("4", 1);
-    ck_assert_int_eq(update(FEATURE, 2), KW_INVALID_UPDATE_VERSION);
+    run_as("4", OLD);
+    ck_assert_int_eq(update(FEATURE, NEW), KW_INVALID_UPDATE_VERSION);
     fleet_kill("4");
     fleet_run_for(3000);
-    ck_assert_int_eq(update(FEATURE, 2), KW_INVALID_UPDATE_VERSION);
+    ck_assert_int_eq(update(FEATURE, NEW), KW_INVALID_UPDATE_VERSION);
     ck_assert_ptr_nonnull(strstr(last.message, "Node 4"));
-    run_as("4", 2);
-    run_as("2", 1);
+    run_as("4", NEW);
+    run_as("2", OLD);
     fleet_expect_cluster("1234");
-    ck_assert_int_eq(update(FEATURE, 2), KW_INVALID_UPDATE_VERSION);
-    run_as("2", 2);
-    ck_assert_int_eq(level_at(1), 1);
-    ck_assert_int_eq(update(FEATURE, 2), KW_NONE);
-    ck_assert_int_eq(level_at(1), 2);
-    end();
-}
-END_TEST
-
-START_TEST(finalize__is_not_forwarded_to_an_old_controller)
-{
-    begin(1);
-    run_as("123", 1);
-    fleet_kill("1");
-    fleet_run_for(3000);
-    run_as("1", 2);
-    ck_assert_int_eq(update(FEATURE, 2), KW_INVALID_UPDATE_VERSION);
-    ck_assert_ptr_nonnull(strstr(last.message, "older release"));
+    ck_assert_int_eq(update(FEATURE, NEW), KW_INVALID_UPDATE_VERSION);
+    run_as("2", NEW);
+    ck_assert_int_eq(level_at(1), OLD);
+    ck_assert_int_eq(update(FEATURE, NEW), KW_NONE);
+    ck_assert_int_eq(level_at(1), NEW);
     end();
 }
 END_TEST
@@ -142,24 +132,24 @@ END_TEST
 START_TEST(update__applies_all_or_nothing_and_never_lowers)
 {
     struct kw_update_features_request_update two[] = {
-        {.feature = KW_STR(FEATURE), .max_version_level = 2, .upgrade_type = 1},
+        {.feature = KW_STR(FEATURE), .max_version_level = NEW, .upgrade_type = 1},
         {.feature = KW_STR("metadata.version"), .max_version_level = 31, .upgrade_type = 1}};
     begin_upgraded(1);
     ck_assert_int_eq(send_updates(two, 2, false), KW_INVALID_UPDATE_VERSION);
     ck_assert_int_eq(send_updates(two, 1, true), KW_NONE);
     two[0].upgrade_type = 0;
     ck_assert_int_eq(send_updates(two, 1, false), KW_INVALID_UPDATE_VERSION);
-    ck_assert_int_eq(level_at(1), 1);
+    ck_assert_int_eq(level_at(1), OLD);
     for (int16_t version = 0; version <= 2; version++) {
         sim_client_set_version(client, KW_API_UPDATE_FEATURES, version);
-        ck_assert_int_eq(update(FEATURE, 2), KW_NONE);
+        ck_assert_int_eq(update(FEATURE, NEW), KW_NONE);
         ck_assert_int_eq(last.results, version < 2 ? 1 : 0);
         ck_assert_int_eq(update(FEATURE, 99), KW_INVALID_UPDATE_VERSION);
-        ck_assert_int_eq(update(FEATURE, 1), KW_INVALID_UPDATE_VERSION);
+        ck_assert_int_eq(update(FEATURE, OLD), KW_INVALID_UPDATE_VERSION);
         ck_assert_int_eq(update(FEATURE, -1), KW_INVALID_UPDATE_VERSION);
         ck_assert_int_eq(update("unknown", 0), KW_NONE);
     }
-    ck_assert_int_eq(level_at(1), 2);
+    ck_assert_int_eq(level_at(1), NEW);
     end();
 }
 END_TEST
@@ -169,17 +159,17 @@ START_TEST(old_build__is_refused_after_finalizing)
     begin_upgraded(1);
     fleet_kill("3");
     fleet_run_for(3000);
-    ck_assert_int_eq(update(FEATURE, 2), KW_NONE);
-    run_as("3", 1);
+    ck_assert_int_eq(update(FEATURE, NEW), KW_NONE);
+    run_as("3", OLD);
     ck_assert_int_eq(node_state(fleet_node(3)), NODE_JOINING);
-    ck_assert(fleet_logged("finalized at kvorum.version=2 and node 3 supports 1 to 1"));
+    ck_assert(fleet_logged("and node 3 supports"));
 
     /* Also by a node that has the record in its log and has not replayed it. */
     fleet_kill("2");
-    run_as("1", 2);
-    ck_assert_int_eq(level_at(1), 1);
+    run_as("1", NEW);
+    ck_assert_int_eq(level_at(1), OLD);
     ck_assert_ptr_null(node_peer_link(node_peer_find(fleet_node(1), 3), NODE_CONTROL));
-    run_as("3", 2);
+    run_as("3", NEW);
     fleet_expect_cluster("13");
     end();
 }
@@ -199,7 +189,12 @@ static int16_t register_again(int16_t level_max)
 {
     struct node *n = fleet_node(1);
     const struct meta_broker *b = meta_image_broker(n->image, 1);
-    struct meta_feature range = {kc_str(FEATURE), 1, level_max};
+    struct meta_feature ranges[META_FEATURE_COUNT];
+    for (int id = 0; id < META_FEATURE_COUNT; id++) {
+        const struct meta_feature_info *info = &meta_feature_table[id];
+        ranges[id] = (struct meta_feature){kc_str(info->name), info->level_min, info->level_max};
+    }
+    ranges[META_FEATURE_KVORUM].level_max = level_max;
     struct meta_register_request rq = {.broker_id = 1,
                                        .incarnation = n->incarnation,
                                        .directory = n->directory_id,
@@ -207,8 +202,8 @@ static int16_t register_again(int16_t level_max)
                                        .endpoints_count = b->endpoints_count,
                                        .peer_endpoints = b->peer_endpoints,
                                        .peer_endpoints_count = b->peer_endpoints_count,
-                                       .features = &range,
-                                       .features_count = level_max > 1 ? 1 : 0};
+                                       .features = ranges,
+                                       .features_count = META_FEATURE_COUNT};
     struct meta_register_response response;
     struct meta_result result = {0};
     struct kb_arena arena;
@@ -220,15 +215,15 @@ static int16_t register_again(int16_t level_max)
     return response.error;
 }
 
-START_TEST(register__records_dropped_ranges_and_refuses_old_builds)
+START_TEST(register__records_changed_ranges_and_refuses_old_builds)
 {
-    begin_alone(1, false);
-    run_as("1", 2);
-    ck_assert_int_eq(register_again(1), KW_NONE);
-    ck_assert_int_eq(update(FEATURE, 2), KW_INVALID_UPDATE_VERSION);
-    ck_assert_int_eq(register_again(2), KW_NONE);
-    ck_assert_int_eq(update(FEATURE, 2), KW_NONE);
-    ck_assert_int_eq(register_again(1), KW_UNSUPPORTED_VERSION);
+    begin_alone(OLD, false);
+    run_as("1", NEW);
+    ck_assert_int_eq(register_again(OLD), KW_NONE);
+    ck_assert_int_eq(update(FEATURE, NEW), KW_INVALID_UPDATE_VERSION);
+    ck_assert_int_eq(register_again(NEW), KW_NONE);
+    ck_assert_int_eq(update(FEATURE, NEW), KW_NONE);
+    ck_assert_int_eq(register_again(OLD), KW_UNSUPPORTED_VERSION);
     ck_assert_int_eq(node_state(fleet_node(1)), NODE_RUNNING);
     end();
 }
@@ -321,9 +316,9 @@ START_TEST(start__treats_a_flipped_format_number_as_corruption)
 END_TEST
 
 UNIT_MAIN("node_features", bootstrap__takes_the_newest_level_of_all_founders,
-          finalize__waits_for_every_node, finalize__is_not_forwarded_to_an_old_controller,
-          update__applies_all_or_nothing_and_never_lowers, old_build__is_refused_after_finalizing,
-          register__records_dropped_ranges_and_refuses_old_builds,
+          finalize__waits_for_every_node, update__applies_all_or_nothing_and_never_lowers,
+          old_build__is_refused_after_finalizing,
+          register__records_changed_ranges_and_refuses_old_builds,
           start__refuses_an_unknown_level_in_log_or_snapshot,
           record__of_an_unknown_kind_stops_replay_and_the_next_start,
           start__refuses_newer_files_by_name_and_keeps_them,

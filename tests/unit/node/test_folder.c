@@ -49,9 +49,9 @@ static void restart(void)
     fleet_run_for(4000); /* the preferred leader returns */
 }
 
-static void begin(int16_t level_max)
+static void begin(void)
 {
-    tiered_begin_at(1, level_max);
+    tiered_begin(1);
     upload();
     fleet_run_for(4000);
     tiered_expect_tidy(0);
@@ -67,7 +67,7 @@ static void expect_no_writes(void)
 
 START_TEST(marker__changes_before_each_commit_and_at_a_start_but_not_while_idle)
 {
-    begin(0);
+    begin();
     uint64_t generation = meta_folder_marker(image()).generation;
     upload();
     ck_assert_uint_gt(meta_folder_marker(image()).generation, generation);
@@ -89,7 +89,7 @@ END_TEST
 
 START_TEST(marker__that_is_missing_stops_commits_and_deletions_until_it_is_back)
 {
-    begin(0);
+    begin();
     upload();
     size_t with_garbage = tiered_stored();
     ck_assert_uint_gt(with_garbage, tiered_verify().names);
@@ -107,7 +107,7 @@ END_TEST
 START_TEST(marker__of_a_clone_makes_the_running_owner_claim)
 {
     char shared[TIER_NAME_SIZE];
-    begin(0);
+    begin();
     memcpy(shared, marker(0), sizeof(shared));
     sim_bucket_store(tiered_bucket, marker(1), "", 0);
     fleet_run_for(3000);
@@ -119,7 +119,7 @@ END_TEST
 
 START_TEST(marker__is_left_to_a_running_owner_after_a_start)
 {
-    begin(0);
+    begin();
     uint64_t generation = meta_folder_marker(image()).generation;
     size_t stored = tiered_stored();
     restart();
@@ -138,7 +138,7 @@ END_TEST
 START_TEST(new_folder__leaves_a_newer_folder_as_it_is)
 {
     struct meta_result result = {0};
-    begin(0);
+    begin();
     sim_bucket_store(tiered_bucket, marker(2), "", 0);
     (void)tiered_fill(1, 2);
     tiered_until(all_report("this cluster is older"));
@@ -161,7 +161,7 @@ START_TEST(new_folder__commits_no_upload_to_the_old_one)
 {
     struct meta_result result = {0};
     struct tier_name name;
-    begin(0);
+    begin();
     sim_bucket_settings(tiered_bucket)->delay_us_min = 300000;
     sim_bucket_settings(tiered_bucket)->delay_us_max = 300000;
     int64_t end = tiered_fill(1, 2);
@@ -175,13 +175,30 @@ START_TEST(new_folder__commits_no_upload_to_the_old_one)
 }
 END_TEST
 
+/* Leaves the metadata and the bucket as release 0.5.0 did. */
+static void remove_marker(void)
+{
+    Kc__FolderRecord r = KC__FOLDER_RECORD__INIT;
+    Kc__Record record = KC__RECORD__INIT;
+    struct meta_result result = {0};
+    r.has_folder = r.has_generation = r.has_token = true;
+    r.folder = meta_bucket_folder(image());
+    ck_assert_int_eq(sim_bucket_remove(tiered_bucket, marker(0)), 0);
+    record.kind_case = KC__RECORD__KIND_FOLDER;
+    record.folder = &r;
+    meta_records_add(&result.records, &record);
+    ck_assert_int_eq(node_controller_submit(tiered_controller(), &result, NULL, NULL), 0);
+    tiered_until(meta_folder_marker(image()).generation == 0);
+}
+
 START_TEST(unmarked_folder__shows_its_age_by_its_contents)
 {
     enum { CRASH, TWO_UPLOADS, ONE_UPLOAD, BACKUP, MARKER, CASES };
     for (int i = CRASH; i < CASES; i++) {
         char key[TIER_NAME_SIZE];
         struct tier_name name;
-        begin(8);
+        begin();
+        remove_marker();
         ck_assert_uint_eq(sim_bucket_count(tiered_bucket), tiered_stored() + 1);
         ck_assert_int_eq(tier_name_parse(tiered_record()->manifest, &name), 0);
         name.sequence += i == TWO_UPLOADS ? 2 : 1;
@@ -190,7 +207,7 @@ START_TEST(unmarked_folder__shows_its_age_by_its_contents)
             meta_backup_key_format(&(struct meta_backup_key){.id = {name.bootstrap_id, 1}}, key);
         if (i == ONE_UPLOAD)
             ck_assert_int_eq(sim_bucket_remove(tiered_bucket, tiered_record()->manifest), 0);
-        sim_bucket_store(tiered_bucket, i == MARKER ? marker(1) : key, "", 0);
+        sim_bucket_store(tiered_bucket, i == MARKER ? marker(2) : key, "", 0);
         restart();
         ck_assert_msg(all_report(i == CRASH ? NULL : "this cluster is older"), "case %d", i);
         if (i == CRASH)

@@ -387,25 +387,6 @@ START_TEST(controller_only__votes_and_holds_no_replicas)
 }
 END_TEST
 
-START_TEST(level_2__allows_no_membership_change)
-{
-    begin(true);
-    fleet[1].level_max = META_KVORUM_V2;
-    start("12");
-    via = 2;
-    REFUSED(add(2), KW_UNSUPPORTED_VERSION, "older release");
-    fleet[1].level_max = 0;
-    start("12");
-    REFUSED(add(2), KW_UNSUPPORTED_VERSION, "kvorum feature upgrade");
-    fleet[3].controller_only = true;
-    fleet_start("3");
-    fleet_run_for(3000);
-    ck_assert(fleet_logged("event=registration_waits"));
-    ck_assert_ptr_null(meta_image_broker(fleet_node(1)->image, 3));
-    fleet_end();
-}
-END_TEST
-
 /* The others stop dialling it while they still wait for its previous process (rule 7.2). */
 START_TEST(voter__restarted_while_it_is_removed_rejoins)
 {
@@ -435,4 +416,4 @@ UNIT_MAIN("node_membership", voter__restarted_while_it_is_removed_rejoins,
           removal__reaches_the_voter_only_when_committed,
           unregister__needs_a_stopped_node_without_vote_or_replicas,
           controller_only__with_a_full_disk_keeps_its_links,
-          controller_only__votes_and_holds_no_replicas, level_2__allows_no_membership_change)
+          controller_only__votes_and_holds_no_replicas)

@@ -68,7 +68,7 @@ START_TEST(configs__are_those_of_the_topic_and_the_defaults_that_differ)
 }
 END_TEST
 
-START_TEST(configs__leave_out_durability_throttles_tiering_and_unknown_keys)
+START_TEST(configs__leave_out_durability_throttles_and_unknown_keys)
 {
     begin();
     add("flush.messages", FOREVER, META_SOURCE_DEFAULT);
@@ -83,9 +83,9 @@ START_TEST(configs__leave_out_durability_throttles_tiering_and_unknown_keys)
     size_t count = 0;
     for (size_t i = 0; i < META_TOPIC_KEY_COUNT_; i++)
         count += c.values[i] != NULL;
-    ck_assert_uint_eq(count, 3);
+    ck_assert_uint_eq(count, 5);
     ck_assert(remarked("min.insync.replicas=\"3\" is not copied"));
-    ck_assert(remarked("is not tiered"));
+    ck_assert_str_eq(c.values[META_LOCAL_RETENTION_MS], "1000");
     ck_assert(remarked("\"vendor.\\x1bkey\"") || remarked("\"vendor.\\x1Bkey\""));
     ck_assert(remarked("record_format:"));
     ck_assert(!remarked("flush"));
@@ -127,6 +127,6 @@ START_TEST(configs__are_refused_if_the_retention_is_not_known)
 END_TEST
 
 UNIT_MAIN("mirror_configs", configs__are_those_of_the_topic_and_the_defaults_that_differ,
-          configs__leave_out_durability_throttles_tiering_and_unknown_keys,
+          configs__leave_out_durability_throttles_and_unknown_keys,
           configs__take_the_nearest_accepted_value,
           configs__are_refused_if_the_retention_is_not_known)

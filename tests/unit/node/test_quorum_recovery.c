@@ -517,13 +517,10 @@ START_TEST(empty_nodes__follow_the_survivor_without_a_restart)
 }
 END_TEST
 
-/* The empty nodes' configuration does not list the observer, and at this level no command can
- * change the voters. */
-START_TEST(empty_nodes__find_a_recovered_observer_at_the_first_level)
+/* The empty nodes' configuration does not list the observer. */
+START_TEST(empty_nodes__find_a_recovered_observer)
 {
     fleet_begin(12);
-    for (int id = 1; id <= 4; id++)
-        fleet[id].level_max = META_KVORUM_V1;
     fleet[4].broker_only = true;
     fleet_start("1234");
     fleet_expect_cluster("1234");
@@ -557,7 +554,7 @@ int main(void)
         old_majority__keeps_running_and_both_sides_report_it,
         old_node__is_not_stopped_by_a_node_that_fails_its_login,
         empty_nodes__follow_the_survivor_without_a_restart,
-        empty_nodes__find_a_recovered_observer_at_the_first_level,
+        empty_nodes__find_a_recovered_observer,
     };
     Suite *suite = suite_create("quorum_recovery");
     for (size_t i = 0; i < sizeof(tests) / sizeof(tests[0]); i++)

@@ -460,38 +460,6 @@ END_TEST
 
 /* ---- feature levels, eligibility and producers ---- */
 
-static void at_level_5(uint32_t node, struct node_config *config)
-{
-    config->kvorum_version_max = META_KVORUM_V5;
-}
-
-static void start_at_level_5(struct scenario *s, uint64_t seed, uint32_t nodes)
-{
-    scenario_begin(s, seed, nodes);
-    s->adjust = at_level_5;
-    for (uint32_t i = 0; i < nodes; i++)
-        sim_cluster_kill(s->cluster, i, false);
-    scenario_run_for(s, 10);
-    for (uint32_t i = 0; i < nodes; i++)
-        sim_cluster_start(s->cluster, i);
-    scenario_until(s, scenario_all_running, LIMIT_MS, "the cluster runs");
-    ck_assert(!meta_kvorum_at_least(node_of(s, 0)->image, META_KVORUM_V6));
-    ck_assert_int_eq(scenario_create(s, "orders"), KW_NONE);
-    scenario_until(s, scenario_whole, LIMIT_MS, "the topic exists");
-}
-
-START_TEST(below_level_6__the_only_copy_stays_online)
-{
-    struct scenario s;
-    start_at_level_5(&s, 3, 1);
-    fill_and_kill(&s);
-    flip(&s, 0, 3);
-    start_all(&s);
-    check_only_the_range_is_lost(&s);
-    scenario_end(&s);
-}
-END_TEST
-
 static uint32_t victim;
 
 static bool is_copied_whole(struct scenario *s)
@@ -500,20 +468,6 @@ static bool is_copied_whole(struct scenario *s)
            node_partition_is_open(partition_of(s, victim)) &&
            rep_log_end(node_partition_inspect(partition_of(s, victim)).rep) >= RECORDS;
 }
-
-START_TEST(below_level_6__a_replica_copies_its_whole_log)
-{
-    struct scenario s;
-    start_at_level_5(&s, 4, NODES);
-    fill_and_kill(&s);
-    victim = 1;
-    flip(&s, victim, 3);
-    start_all(&s);
-    scenario_until(&s, is_copied_whole, LIMIT_MS, "the log is copied");
-    ck_assert(reads_all(&s));
-    scenario_end(&s);
-}
-END_TEST
 
 static bool has_leader(struct scenario *s)
 {
@@ -773,7 +727,6 @@ UNIT_MAIN("node_repair", range__shrinks_to_the_offsets_that_no_replica_has,
           compacted_source__fills_the_end_of_a_range,
           ranges__of_all_replicas_are_fetched_from_each_other,
           bad_sector__is_fetched_once_its_errors_last, range__without_a_copy_stops_only_its_readers,
-          below_level_6__the_only_copy_stays_online, below_level_6__a_replica_copies_its_whole_log,
           source__that_is_down_is_waited_for, hidden_end__costs_the_eligibility_but_not_the_log,
           producers__outlive_the_segment_that_had_a_range,
           purged_tombstone__makes_the_replica_copy_its_whole_log,

@@ -297,25 +297,6 @@ START_TEST(latest__passes_over_a_backup_that_lacks_a_partition)
 }
 END_TEST
 
-static void stay_at_level_7(struct node_config *c)
-{
-    c->kvorum_version_max = 7;
-}
-
-START_TEST(requests__are_refused_below_their_feature_level)
-{
-    two_begin_with_bucket(12, stay_at_level_7);
-    ck_assert_int_eq(kit_list(TARGET)->error, KW_UNSUPPORTED_VERSION);
-    ck_assert_ptr_nonnull(strstr(kit_list(TARGET)->message, "kvorum feature upgrade"));
-    ck_assert_int_eq(kit_remove_backup(TARGET, kc_str("1")), KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(kit_plan(TARGET, OPTIONS(0))->error, KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(kit_start(TARGET, OPTIONS(0), 1)->error, KW_UNSUPPORTED_VERSION);
-    ck_assert_int_eq(kit_cancel(TARGET, 1)->error, KW_UNSUPPORTED_VERSION);
-    ck_assert_uint_eq(sim_bucket_count(kit_bucket()), 0);
-    two_end();
-}
-END_TEST
-
 START_TEST(groups__are_restored_in_several_steps)
 {
     enum { GROUPS = 150 };
@@ -613,7 +594,7 @@ UNIT_MAIN("restore", restore__brings_back_a_whole_cluster, restore__does_not_loc
           plan__refuses_what_would_overwrite_or_guess,
           latest__is_not_the_backup_of_a_new_cluster_with_empty_topics,
           latest__passes_over_a_backup_that_lacks_a_partition,
-          requests__are_refused_below_their_feature_level, groups__are_restored_in_several_steps,
+          groups__are_restored_in_several_steps,
           partition__is_complete_only_once_committed_and_under_that_leader,
           topic__comes_back_beside_the_original_or_in_its_place,
           restore__survives_crashes_and_a_faulty_bucket,

@@ -230,7 +230,7 @@ START_TEST(requests__need_the_feature_level)
                                          .port = SIM_SOLO_PORT,
                                          .request_timeout_ms = 3000};
     fleet_begin(4);
-    fleet[2].level_max = META_KVORUM_V2;
+    fleet[2].features_withheld = 1U << META_FEATURE_SHARE;
     fleet_start("123");
     fleet_expect_cluster("123");
     s.world = fleet[1].solo.world;

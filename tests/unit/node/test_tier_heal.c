@@ -175,22 +175,6 @@ START_TEST(repair__by_the_next_leader_finds_the_segment_and_the_object_in_a_page
 }
 END_TEST
 
-START_TEST(repair__writes_no_new_record_before_the_upgrade_is_finalized)
-{
-    tiered_begin_at(8, META_KVORUM_V8);
-    upload(3);
-    const struct tier_entry bad = entry_at(2);
-    lose(bad.name);
-    lose(tiered_record()->manifest);
-    empty_disks();
-    tiered_expect_tidy(0);
-    const struct meta_scrub *stored = meta_image_scrub(tiered_controller()->image);
-    ck_assert_ptr_null(stored->lists[META_SCRUB_FINDINGS].items);
-    tiered_until(node_finding_counts(node_partition_node(tiered_leader())).objects == 0);
-    fleet_end();
-}
-END_TEST
-
 START_TEST(scrub__keeps_to_its_budget_and_continues_after_restarts)
 {
     tiered_begin(5);
@@ -255,7 +239,6 @@ UNIT_MAIN("node_tier_heal", rebuild__replaces_manifest_and_pages_without_abandon
           rebuild__leaves_a_gap_open_and_deletes_nothing_until_the_object_is_back,
           repair__uploads_a_whole_folder_again,
           repair__by_the_next_leader_finds_the_segment_and_the_object_in_a_page,
-          repair__writes_no_new_record_before_the_upgrade_is_finalized,
           scrub__keeps_to_its_budget_and_continues_after_restarts,
           scrub__takes_corrupt_downloads_for_no_damage,
           keep__spares_the_last_backup_without_the_lost_object)

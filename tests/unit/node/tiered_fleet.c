@@ -102,14 +102,7 @@ static void create_topic(void)
 
 void tiered_begin(uint64_t seed)
 {
-    tiered_begin_at(seed, 0);
-}
-
-void tiered_begin_at(uint64_t seed, int16_t level_max)
-{
     fleet_begin(seed);
-    for (int id = 1; id <= 3; id++)
-        fleet[id].level_max = level_max;
     fleet_adjust = fleet[1].solo.adjust;
     for (int id = 1; id <= 3; id++)
         fleet[id].solo.adjust = adjust;

@@ -15,8 +15,6 @@ extern struct sim_bucket *tiered_bucket;
 extern struct sim_bucket_settings *tiered_faults;
 
 void tiered_begin(uint64_t seed);
-/* With nodes that know no higher kvorum.version; 0 = the latest. */
-void tiered_begin_at(uint64_t seed, int16_t level_max);
 /* Waits for a condition, or fails the test. */
 #define tiered_until(condition)                                                                    \
     for (int waited_ms_ = 0;; waited_ms_ += 20) {                                                  \

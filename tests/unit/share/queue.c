@@ -44,14 +44,7 @@ void configure(enum meta_resource type, const char *name, const char *key, const
 
 void queue_begin(int32_t replicas)
 {
-    queue_begin_at(replicas, META_KVORUM_LATEST);
-}
-
-void queue_begin_at(int32_t replicas, int16_t level)
-{
     fleet_begin(1);
-    for (int id = 1; id <= FLEET_MAX; id++)
-        fleet[id].level_max = level;
     fleet[COORDINATOR].broker_only = fleet[LEADER].broker_only = true;
     fleet_start("12345");
     fleet_expect_cluster("12345");

@@ -14,8 +14,6 @@ enum { COORDINATOR = 4, LEADER = 5, SETTLE_MS = 500, LOCK_MS = 3000 };
 extern struct producer admin;
 /* Both topics get this many replicas. The group starts at the earliest offset. */
 void queue_begin(int32_t replicas);
-/* Like queue_begin, with nodes that support no kvorum.version above `level`. */
-void queue_begin_at(int32_t replicas, int16_t level);
 void queue_end(void);
 void create_topic(const char *name, int32_t leader, int32_t replicas);
 void configure(enum meta_resource type, const char *name, const char *key, const char *value);

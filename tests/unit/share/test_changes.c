@@ -96,39 +96,6 @@ START_TEST(backlog__is_not_read_by_a_new_group_or_after_a_reset)
 }
 END_TEST
 
-START_TEST(upgrade__counts_the_partitions_when_it_is_finalized)
-{
-    queue_begin_at(1, META_KVORUM_V12);
-    configure_group("share.auto.offset.reset", "latest");
-    struct consumer ann = consumer_of("ann", 0);
-    struct consumer bob = consumer_of("bob", 1);
-    struct consumer eve = consumer_of("eve", 2);
-    ck_assert_str_eq(fetch(&ann), "");
-    add_partition();
-    produce_to(1, "ab");
-    ck_assert_str_eq(summary(), "0+0");
-    ck_assert_int_eq(idle_ms(0), -1);
-    for (int id = 1; id <= FLEET_MAX; id++)
-        fleet[id].level_max = META_KVORUM_LATEST;
-    fleet_start("12345");
-    fleet_run_for(FLEET_WAIT_MS);
-    struct kw_update_features_request_update update = {.feature = KW_STR("kvorum.version"),
-                                                       .max_version_level = META_KVORUM_V13,
-                                                       .upgrade_type = 1};
-    const struct kw_update_features_response *r = producer_call(
-        &admin, 1, KW_API_UPDATE_FEATURES, 1,
-        &(struct kw_update_features_request){
-            .timeout_ms = 5000, .feature_updates = &update, .feature_updates_count = 1});
-    ck_assert_int_eq(r->error_code, KW_NONE);
-    fleet_run_for(SETTLE_MS);
-    add_partition();
-    produce_to(2, "c");
-    ck_assert_str_eq(fetch(&eve), "0-0:1");
-    ck_assert_str_eq(fetch(&bob), "");
-    queue_end();
-}
-END_TEST
-
 /* ---- locks ---- */
 
 /* Reassigns the partition. `replicas` has the brokers' ids, such as "52". */
@@ -291,8 +258,7 @@ START_TEST(idle_time__grows_while_dead_letters_stop_a_partition)
 END_TEST
 
 UNIT_MAIN("share_changes", added_partitions__are_read_from_their_start,
-          backlog__is_not_read_by_a_new_group_or_after_a_reset,
-          upgrade__counts_the_partitions_when_it_is_finalized, locks__stay_while_followers_move,
+          backlog__is_not_read_by_a_new_group_or_after_a_reset, locks__stay_while_followers_move,
           locks__end_when_another_broker_has_led, renewals__need_no_coordinator,
           idle_time__grows_without_workers_but_not_in_a_long_job,
           idle_time__does_not_grow_in_a_backoff_unless_other_jobs_lack_a_worker,

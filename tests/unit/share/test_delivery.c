@@ -310,7 +310,7 @@ END_TEST
 START_TEST(unfinalized_cluster__refuses_share_fetches)
 {
     fleet_begin(1);
-    fleet[3].level_max = META_KVORUM_V2;
+    fleet[3].features_withheld = 1U << META_FEATURE_SHARE;
     fleet_start("123");
     fleet_expect_cluster("123");
     struct consumer ann = consumer_new("ann");

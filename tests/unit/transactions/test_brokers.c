@@ -388,46 +388,6 @@ START_TEST(listings__apply_their_filters)
 }
 END_TEST
 
-START_TEST(unfinalized_cluster__refuses_and_names_the_command)
-{
-    struct kw_find_coordinator_request find = {.key = APP, .key_type = 1};
-    fleet_begin(1);
-    fleet[3].level_max = META_KVORUM_V1;
-    fleet_start("123");
-    fleet_expect_cluster("123");
-    fleet[3].level_max = 0;
-    fleet_start("3");
-    fleet_run_for(5000);
-    struct producer p = producer_new(false);
-    const struct kw_find_coordinator_response *found = producer_call(&p, 1, KW_API_FIND_COORDINATOR,
-                                                                     2, &find);
-    ck_assert_int_eq(found->error_code, KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED);
-    ck_assert(fleet_logged("kvorum feature upgrade"));
-    ck_assert_ptr_null(meta_image_topic(fleet_node(1)->image, NODE_TRANSACTIONS_TOPIC));
-    create_topic(&p, ORDERS, 1, 3);
-    p.identity = (struct txn_producer){1, 0};
-    /* Retriable, because a broker cannot tell that it has not just missed the finalization. */
-    ck_assert_int_eq(producer_write(&p), KW_NOT_ENOUGH_REPLICAS);
-    struct kw_init_producer_id_request init = {.transactional_id = APP,
-                                               .transaction_timeout_ms = 1000,
-                                               .producer_id = -1,
-                                               .producer_epoch = -1};
-    const struct kw_init_producer_id_response *refused =
-        producer_call(&p, 1, KW_API_INIT_PRODUCER_ID, 1, &init);
-    ck_assert_int_eq(refused->error_code, KW_COORDINATOR_NOT_AVAILABLE);
-    ck_assert_int_eq(abort_as_admin(&p, 0), KW_INVALID_REQUEST);
-    ck_assert_int_eq(stable_end(), 0);
-    struct kw_update_features_request_update alone = {
-        .feature = KW_STR("transaction.version"), .max_version_level = 2, .upgrade_type = 1};
-    struct kw_update_features_request update = {
-        .timeout_ms = 2000, .feature_updates = &alone, .feature_updates_count = 1};
-    const struct kw_update_features_response *r = producer_call(&p, 1, KW_API_UPDATE_FEATURES, 1,
-                                                                &update);
-    ck_assert_int_eq(r->error_code, KW_INVALID_UPDATE_VERSION);
-    end();
-}
-END_TEST
-
 START_TEST(expiry__does_not_wait_for_the_interval_of_offsets)
 {
     struct producer p = begin(false, 3);
@@ -504,6 +464,5 @@ UNIT_MAIN("transactions_brokers", transactions__follow_each_other_without_a_retr
           hanging_transaction__is_named_and_can_be_aborted,
           commit__skips_a_deleted_topic_and_marks_the_offsets,
           add_partitions__takes_several_transactions, listings__apply_their_filters,
-          unfinalized_cluster__refuses_and_names_the_command,
           expiry__does_not_wait_for_the_interval_of_offsets,
           aborted_transactions__are_counted_and_reported, memory_shares__always_add_up)

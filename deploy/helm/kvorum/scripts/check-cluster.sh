@@ -3,6 +3,7 @@
 #   BROKERS                              the release's brokers have the node ids below this
 #   FIRST_CONTROLLER, LAST_CONTROLLER    the ids of its nodes that can vote
 set -u
+FLOOR=13 FLOOR_RELEASE=0.10.0 # the oldest kvorum.version that newer releases can join, and the release that added it
 
 refuse() {
     echo "Nothing was changed, because $*${note:+$'\n'$note}"
@@ -14,6 +15,18 @@ check_health() {
     output=$(kvorum health --wait --timeout 10s 2>&1) ||
         refuse "a restart could stop a cluster that is not healthy. If this upgrade is the repair, set" \
             "updates.requireHealthy=false."$'\n'"$output"
+}
+
+# The hook runs the new image, which may be the release on the way. If no node responds, the other checks decide.
+check_level() {
+    local version level
+    read -r _ version _ < <(kvorum --version)
+    ! printf '%s\n' "$version" "$FLOOR_RELEASE" | sort -CV || return 0
+    level=$(kvorum feature ls -o json --timeout 10s 2>/dev/null |
+        awk -F '[":, ]+' '$2 == "name" { name = $3 } $2 == "finalized" && name == "kvorum.version" { print $3 }')
+    [ "${level:-$FLOOR}" -ge "$FLOOR" ] || refuse "the cluster is at kvorum.version $level, and pods of $version cannot join one below $FLOOR." \
+        "Without downtime: upgrade to $FLOOR_RELEASE, and run kvorum feature upgrade. Or stop all nodes with helm uninstall," \
+        "which keeps the volumes, wait until the pods are gone, and run helm install. That cannot be rolled back."
 }
 
 check_ca() {
@@ -63,6 +76,7 @@ for check; do
     keeps-pods) keeps_pods=1 ;;
     keeps-ca) check_ca ;;
     health) check_health ;;
+    level) check_level ;;
     members) check_members ;;
     rollback) note="Helm now refuses upgrades until a rollback succeeds. To cancel this one, roll back to the deployed revision." ;;
     if-running) if uninstalled; then exit 0; fi ;;

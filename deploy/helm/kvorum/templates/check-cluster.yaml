@@ -2,7 +2,7 @@
 {{- $role := list . "hook" }}
 {{- $job := dict "root" . "seconds" (include "kvorum.checkSeconds" .) "scripts" (list "lib" "check-cluster")
   "env" (include "kvorum.clusterCheckEnv" .) "mounts" (include "kvorum.mounts" $role) "volumes" (include "kvorum.volumes" $role) }}
-{{- $checks := .Values.updates.requireHealthy | ternary (list "members" "health") (list "members") }}
+{{- $checks := .Values.updates.requireHealthy | ternary (list "level" "members" "health") (list "level" "members") }}
 {{- $generated := and .Values.tls.enabled (not .Values.tls.secret) }}
 {{- with include "kvorum.installedLayout" . }}
   {{- if $generated }}
