@@ -111,7 +111,7 @@ START_TEST(new_controller__tells_started_from_running)
 }
 END_TEST
 
-/* Its newest files may be gone without a trace. */
+/* A crashed leader may have lost its newest files without a trace. */
 START_TEST(crashed__leads_unless_its_log_is_shorter)
 {
     for (int shorter = 0; shorter <= 1; shorter++) {
