@@ -322,6 +322,10 @@ static void roll_begin(struct log *log, struct log_step *step)
     r->generation = log->generation;
     r->limits = log_space_limits(log);
     r->class = log_space_class(log);
+    /* This roll is to free a crowded disk (rule 15.23). The former step may be as large as the old
+     * segment, and many small logs would reserve all that their uploads free. */
+    if (log->config.tiered && log->volume != NULL && log->volume->crowded)
+        log->chunk_bytes = LOG_CHUNK_MIN;
     r->allocate_bytes = log_is_full(log) ? 0 : log->chunk_bytes;
     if (r->allocate_bytes > log->config.segment_bytes)
         r->allocate_bytes = log->config.segment_bytes;

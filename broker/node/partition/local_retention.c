@@ -40,36 +40,44 @@ static int64_t uploaded_end(const struct node_partition *p)
     return remote_end < stable ? remote_end : stable;
 }
 
-/* Rule 15.23. Other data may keep a disk crowded, and each append must not become an object. */
-static bool is_roll_due_for_space(struct node_partition *p, uint64_t crowded)
+/* Only closed segments are uploaded and removed. A roll waits until the earlier ones are uploaded,
+ * so that a small limit does not make a segment of each batch. */
+static bool may_roll(const struct node_partition *p, const struct log_segment_info *active)
 {
-    uint64_t now_ms = node_now(p->node);
-    uint64_t soon_ms = now_ms + (rep_is_leader(p->rep) ? FOLLOWER_ROLL_MS : 0);
-    if ((crowded & ~p->crowding.replicas) != 0)
-        p->crowding.roll_ms = soon_ms;
-    p->crowding.replicas = crowded;
-    return crowded != 0 && now_ms >= p->crowding.roll_ms;
+    bool is_next = active->base_offset <= node_partition_remote_end(p) ||
+                   active->base_offset <= log_start_offset(p->log);
+    bool serves = rep_is_leader(p->rep) || rep_state(p->rep) == REP_FOLLOWER;
+    return is_next && serves && active->size_bytes > 0 && !log_is_rolling(p->log);
 }
 
-/* Only closed segments are uploaded and removed. This waits until the earlier ones are uploaded, so
- * that a small limit does not make a segment of each batch. */
-static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_retention limits,
-                        uint64_t crowded)
+static void roll_if_due(struct node_partition *p, int64_t wall_ms, struct log_retention limits)
 {
     struct log_segment_info active = log_segment_info(p->log, log_segment_count(p->log) - 1);
     bool too_old = limits.ms >= 0 && log_tiered_age_ms(wall_ms - active.newest_ms,
                                                        wall_ms - active.written_ms) > limits.ms;
     bool too_large = limits.bytes >= 0 && active.size_bytes > (uint64_t)limits.bytes;
     bool deleted = log_start_offset(p->log) == log_end_offset(p->log);
-    bool is_next = active.base_offset <= node_partition_remote_end(p) ||
-                   active.base_offset <= log_start_offset(p->log);
-    bool serves = rep_is_leader(p->rep) || rep_state(p->rep) == REP_FOLLOWER;
-    bool for_space = is_roll_due_for_space(p, crowded);
-    if (!(too_old || too_large || deleted || for_space) || !is_next || !serves ||
-        active.size_bytes == 0 || log_is_rolling(p->log))
+    if ((too_old || too_large || deleted) && may_roll(p, &active))
+        log_roll(p->log, NULL, NULL);
+}
+
+/* A replica that has just become crowded need not wait for the pause that another has caused. */
+static void note_crowding(struct node_partition *p, uint64_t crowded)
+{
+    if ((crowded & ~p->crowding.replicas) != 0)
+        p->crowding.roll_ms = node_now(p->node) + (rep_is_leader(p->rep) ? FOLLOWER_ROLL_MS : 0);
+    p->crowding.replicas = crowded;
+}
+
+/* Other data may keep a disk crowded, and each append must not become an object. */
+void node_roll_if_crowded(struct node_partition *p)
+{
+    if (p->crowding.replicas == 0 || node_now(p->node) < p->crowding.roll_ms)
         return;
-    if (for_space)
-        p->crowding.roll_ms = node_now(p->node) + CROWDED_ROLL_MS;
+    struct log_segment_info active = log_segment_info(p->log, log_segment_count(p->log) - 1);
+    if (!may_roll(p, &active))
+        return;
+    p->crowding.roll_ms = node_now(p->node) + CROWDED_ROLL_MS;
     log_roll(p->log, NULL, NULL);
 }
 
@@ -134,7 +142,8 @@ int node_local_retention(struct node_partition *p)
     int64_t deleted = log_start_offset(p->log);
     raise_start(p, removable_end(p, forced_start(p, limits.bound), true));
     raise_start(p, removable_end(p, crowded_start(p, limits.bound, crowded), false));
-    roll_if_due(p, wall_ms, limits, crowded);
+    roll_if_due(p, wall_ms, limits);
+    note_crowding(p, crowded);
     int64_t wanted = log_retention_end(p->log, wall_ms, limits);
     int64_t removable = removable_end(p, wanted, false);
     if (removable < wanted)

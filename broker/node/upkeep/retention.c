@@ -16,6 +16,7 @@ enum {
     PURGE_PAUSE_MS = 500,      /* between two purges of a crowded disk */
     TIERED_PAUSE_MS = 200,     /* between two passes over the tiered logs */
     BUSY_LOGS_PER_TICK = 64,   /* logs that may start to remove segments outside a round */
+    CROWDED_ROLLS_MAX = 8,     /* at a time, because writes wait behind their syncs */
 };
 
 struct node_retention {
@@ -27,7 +28,8 @@ struct node_retention {
     uint64_t full_ms;            /* the next pass over all logs, if the disk is full */
     /* The next purge of deleted files in the crowded directories. */
     uint64_t purge_ms;
-    uint64_t tiered_ms;                    /* the next pass over the tiered logs */
+    uint64_t tiered_ms;  /* the next pass over the tiered logs */
+    size_t crowded_turn; /* the place among the tiered logs at which their rolls go on */
     uint64_t short_until_ms[KB_DISKS_MAX]; /* by disk */
 };
 
@@ -106,7 +108,8 @@ void node_retention_purge_deleted(struct node_dir *d)
 /* The disk may be far smaller than what is produced between two rounds. */
 static void retain_tiered(struct node *n)
 {
-    size_t busy = 0;
+    struct node_retention *t = n->upkeep->retention;
+    size_t busy = 0, rolling = 0, place = 0;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
         if (!node_partition_in_service(p) || !node_partition_is_tiered(p) ||
@@ -115,11 +118,18 @@ static void retain_tiered(struct node *n)
         bool was_rolling = log_is_rolling(log_of(p));
         int removed = node_local_retention(p);
         log_removal(p, removed);
+        if (place++ == t->crowded_turn && rolling < CROWDED_ROLLS_MAX) {
+            node_roll_if_crowded(p);
+            t->crowded_turn++;
+        }
+        rolling += log_is_rolling(log_of(p));
         busy += removed > 0 || (log_is_rolling(log_of(p)) && !was_rolling);
         if (busy == BUSY_LOGS_PER_TICK)
             return;
     }
-    n->upkeep->retention->tiered_ms = node_now(n) + TIERED_PAUSE_MS;
+    if (t->crowded_turn >= place)
+        t->crowded_turn = 0;
+    t->tiered_ms = node_now(n) + TIERED_PAUSE_MS;
 }
 
 /* Each log that has something to remove holds up the lane that carries what clients write. Of many

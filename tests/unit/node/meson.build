@@ -41,7 +41,7 @@ test('node_mirror_repair', executable('test_node_mirror_repair', 'test_mirror_re
 foreach name : ['backup', 'backup_logs', 'backup_slow']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'backup_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
-foreach name : ['restore', 'restore_ends', 'restore_logs', 'restore_recovered', 'restore_retention']
+foreach name : ['restore', 'restore_ends', 'restore_logs', 'restore_recovered', 'restore_retention', 'crowded_tier']
   test('node_' + name, executable('test_node_' + name, 'test_' + name + '.c', 'restore_kit.c', dependencies: [scenario_dep]), suite: 'unit', protocol: 'exitcode', timeout: 300)
 endforeach
 foreach name : ['mirror_gaps', 'mirror_property']
