@@ -144,7 +144,7 @@ static void restore_week(uint64_t seed, enum origin origin)
 {
     ck_assert_int_eq(
         restore_expired(seed, (struct story){origin, .retention_ms = INT64_C(168) * HOUR_MS}),
-        24 * HOUR_MS);
+        INT64_C(24) * HOUR_MS);
     expect_all_records();
 }
 
@@ -164,7 +164,7 @@ START_TEST(pause__lasts_one_retention_through_restarts_also_in_the_bucket)
         fleet_start("1234");
         fleet_expect_cluster("234");
         TWO_UNTIL(is_whole())
-        ck_assert_int_gt(end_ms - wall_ms(), 2 * SOON_MS);
+        ck_assert_int_gt(end_ms - wall_ms(), INT64_C(2) * SOON_MS);
         fleet_run_for((uint64_t)(end_ms - wall_ms()) - UINT64_C(2) * SOON_MS);
         expect_all_records();
         fleet_run_for(SOON_MS);
@@ -177,7 +177,8 @@ END_TEST
 START_TEST(pause__lasts_a_day_at_most)
 {
     restore_week(5, TRASH);
-    ck_assert_int_eq(meta_retention_pause_ms(fleet_node(TARGET)->image, ledger()), 24 * HOUR_MS);
+    ck_assert_int_eq(meta_retention_pause_ms(fleet_node(TARGET)->image, ledger()),
+                     INT64_C(24) * HOUR_MS);
     two_end();
 }
 END_TEST
