@@ -22,8 +22,8 @@ from rolling import (
 from segments import corrupt
 from stored_state import Access, State, Storage, disks
 
-# Any start and stop, also of the release itself, may derive these from the segments again.
-DERIVED = (".kafka_cleanshutdown", "kvorum.state", "-checkpoint", ".snapshot", ".index", ".timeindex")
+# Any start and stop, also of the release itself, may derive these from the segments again, and removes deleted segments.
+DERIVED = (".kafka_cleanshutdown", "kvorum.state", "-checkpoint", ".snapshot", ".index", ".timeindex", ".deleted")
 
 
 class SecondReleaseLayout(Layout):
