@@ -95,10 +95,11 @@ def test_it_joins_on_a_saturated_link(bench, note):
 
 
 def test_writes_do_not_wait_for_a_follower_that_is_far_behind(bench, note):
-    """Brokers 1 and 3 stay in sync. The producer fills 40 % of the link, so each round of the copy takes 40 % of the one before."""
+    """Brokers 1 and 3 stay in sync. The producer fills 40 % of the link, so each round of the copy takes 40 % of the one before.
+    A second topic's writes keep the follower's reads small. Otherwise it would count as stuck, and nobody would wait for it."""
     stage = bench.stage(network_cuts=True, start=False)
     bench.start(stage.cluster)
-    client = stage.cluster.broker(1).connect(60)
+    client, trickle = (stage.cluster.broker(1).connect(60) for _ in range(2))
 
     def in_sync():
         return len(client.metadata(TOPIC)["partitions"][0]["isr"]) == 3
@@ -107,7 +108,8 @@ def test_writes_do_not_wait_for_a_follower_that_is_far_behind(bench, note):
         sent = time.monotonic()
         assert client.produce(TOPIC, 0, BATCH, acks=-1, timeout_ms=60000)[0] == wire.NONE
         return time.monotonic() - sent
-    assert client.create_topic(TOPIC, assignments=[[1, 2, 3]])[0] == wire.NONE
+    for topic in (TOPIC, "trickle"):
+        assert client.create_topic(topic, assignments=[[1, 2, 3]])[0] == wire.NONE
     wait_until("a full ISR", in_sync)
     stage.cluster.broker(2).kill(signal.SIGTERM)
     for _ in range(14 * LINK_BYTES_PER_S // BATCH_BYTES):
@@ -119,6 +121,7 @@ def test_writes_do_not_wait_for_a_follower_that_is_far_behind(bench, note):
         assert time.monotonic() < began + 120, "the copy does not end"
         time.sleep(max(0, began + len(took) * BATCH_BYTES / (0.4 * LINK_BYTES_PER_S) - time.monotonic()))
         took.append(write())
+        trickle.send_produce("trickle", 0, wire.batch([b"x"]), acks=-1)
     note(f"it joined after {time.monotonic() - began:.1f} s, and the slowest write took {max(took):.1f} s")
     assert max(took) < 3.5  # the second round alone takes 5.6 s
 
