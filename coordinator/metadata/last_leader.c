@@ -85,13 +85,14 @@ int32_t meta_prefer_last_leader(struct meta_change *ch, struct meta_plan *plan, 
         return -1;
     if (winner == last.id || has_best_log(ch, plan, last))
         return last.id;
-    /* The last leader is back, but its disk has failed, or its log may be incomplete. */
-    if (meta_plan_broker_live(plan, last.id) && meta_session_report(c, ch->old, last.id) != NULL) {
-        ch->bypass = last.stopped;
-        return winner;
-    }
     uint64_t ends_ms = wait_ends_ms(ch, plan, last);
     KB_ASSERT(ends_ms != META_NEVER); /* the winner is live */
+    /* The last leader is back, but its log may be incomplete, or its directory is offline and may
+     * return later. */
+    if (meta_plan_broker_live(plan, last.id) && meta_session_report(c, ch->old, last.id) != NULL) {
+        ch->bypass = last.stopped || (ends_ms != 0 && !meta_plan_live(plan, ch->old, last.id));
+        return winner;
+    }
     if (plan->now_ms < ends_ms && !plan->is_forced &&
         !KB_MUTANT("outage-last-leader-not-awaited")) {
         c->leader_wait_ms = c->leader_wait_ms == 0 ? ends_ms : kb_min(c->leader_wait_ms, ends_ms);

@@ -402,6 +402,25 @@ START_TEST(rollback__is_judged_by_the_assigned_copy)
 }
 END_TEST
 
+/* Rule 4.18. Nothing has recorded broker 2's stop, and it starts without one of its disks. */
+START_TEST(last_leader__keeps_the_records_of_an_offline_directory)
+{
+    begin();
+    (void)toy_topic(t, "two", "2,3;2,3", "min.insync.replicas=2");
+    ck_assert(directory_of("two", 1) == 'b');
+    toy_kill(t, 3);
+    toy_tick(t);
+    toy_kill(t, BROKER);
+    toy_tick(t);
+    toy_join(t, 3);
+    ck_assert_int_eq(restart("aB"), KW_NONE);
+    toy_assert_state(t, "two", 1, "leader 3 isr 3 elr 2 known -");
+    const struct meta_partition *p = toy_partition(t, "two", 1);
+    ck_assert_int_eq(p->last_bypass_epoch, p->leader_epoch);
+    t = toy_free(t);
+}
+END_TEST
+
 START_TEST(removal__needs_an_offline_directory_and_force_for_a_last_copy)
 {
     begin();
@@ -519,6 +538,7 @@ UNIT_MAIN("directories", register__records_paths_and_refuses_invalid_lists,
           replacement__loses_only_its_own_replicas,
           replacement__that_fails_at_first_takes_over_later, rollback__loses_only_its_own_replicas,
           rollback__is_judged_by_the_assigned_copy,
+          last_leader__keeps_the_records_of_an_offline_directory,
           removal__needs_an_offline_directory_and_force_for_a_last_copy,
           assignment__needs_a_known_directory_and_replica,
           log_elsewhere__is_trusted_only_after_a_clean_stop_of_both,
