@@ -43,6 +43,7 @@ admin_lib = static_library('admin', files(
     'report/directories.c',
     'report/events.c',
     'report/failover.c',
+    'report/floor.c',
     'report/group_ages.c',
     'report/group_fetch.c',
     'report/group_load.c',

@@ -1,6 +1,7 @@
 /* The usual responses of a cluster with a backup, for the fuzzer to edit. */
 #include "tests/fuzz/answers_backup.h"
 
+#include "broker/admin/report/floor.h"
 #include "proto/cluster/backup.pb-c.h"
 #include "proto/cluster/restore.pb-c.h"
 #include "proto/cluster/status.pb-c.h"
@@ -14,7 +15,7 @@ static void write_status(struct kb_buf *ret)
     Kvorum__StatusBucket bucket = KVORUM__STATUS_BUCKET__INIT;
     level.name = kc_str("kvorum.version");
     level.has_finalized = r.has_node_id = true;
-    level.finalized = 8;
+    level.finalized = CLI_FLOOR;
     r.features = (Kvorum__StatusFeature *[]){&level};
     r.n_features = 1;
     r.node_id = 1;

@@ -1,6 +1,7 @@
 /* The usual responses of a cluster with a mirror, for the fuzzer to edit. */
 #include "tests/fuzz/answers_mirror.h"
 
+#include "broker/admin/report/floor.h"
 #include "proto/cluster/mirror.pb-c.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/cluster/unpack.h"
@@ -13,7 +14,7 @@ static void write_status(struct kb_buf *ret)
     Kvorum__StatusCounter mirrors = KVORUM__STATUS_COUNTER__INIT;
     level.name = kc_str("kvorum.version");
     level.has_finalized = mirrors.has_value = r.has_node_id = true;
-    level.finalized = 7;
+    level.finalized = CLI_FLOOR;
     mirrors.name = kc_str("mirrors");
     mirrors.value = r.n_features = r.n_counters = 1;
     r.features = (Kvorum__StatusFeature *[]){&level};

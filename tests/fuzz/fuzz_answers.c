@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/admin/report/floor.h"
 #include "broker/cli/cli.h"
 #include "proto/base/arena.h"
 #include "proto/base/assert.h"
@@ -317,7 +318,7 @@ static void write_status(struct kw_writer *w)
     uint8_t bytes[64];
     level.name = (char *)(uintptr_t) "kvorum.version";
     level.has_finalized = true;
-    level.finalized = 6;
+    level.finalized = CLI_FLOOR;
     r.features = features;
     r.n_features = 1;
     r.has_node_id = 1;

@@ -166,7 +166,6 @@ def test_an_upgrade_from_the_released_chart_and_a_rollback(namespace, tmp_path, 
     before = specs()
     release = Release(namespace, values, "--no-hooks", flag)
     release.apply()
-    assert specs()["statefulsets", "kvorum"]["template"]["spec"]["initContainers"][0]["command"] == ["sleep", "30"]
     release.apply(schemaRegistry={"enabled": True}, serviceAccount={"create": True}, console={"ingress": {"enabled": True, "host": "console.test"}})
     assert "initContainers" not in specs()["statefulsets", "kvorum"]["template"]["spec"]
     status, text = release.helm("rollback", "kvorum", "1", "--no-hooks")

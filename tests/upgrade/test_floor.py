@@ -113,6 +113,18 @@ def test_a_node_with_an_empty_disk_joins_the_other_release(bench, old, direction
     expect_member(bench, emptied)
 
 
+@pytest.mark.parametrize("release", [OLDER[-1], PREVIOUS])
+def test_the_admin_command_serves_the_floor_and_names_the_remedy_below_it(bench, release, old):
+    cluster = bench.cluster(1)
+    start_all(bench, cluster, old)
+    admin = Admin(bench.binary, cluster.brokers)
+    admin("topic", "create", "orders")
+    for command in "topic rm orders --yes", "trash ls", "mirror ls", "client ls", "dir ls", "stray ls", "rebalance --dry-run":
+        said = admin(*command.split(), code=int(release != PREVIOUS))
+        assert said.count(f"upgrade every node to {PREVIOUS}") == (release != PREVIOUS), command
+    assert ("orders" in admin("topic", "ls")) == (release != PREVIOUS)
+
+
 def one_voter_and_a_broker(bench, old):
     cluster = bench.cluster(1, {"broker.session.timeout.ms": 3000})
     broker = growth.new_node(cluster, {"process.roles": "broker"})

@@ -205,7 +205,7 @@ def test_offline_copy(bench, old, note):
         wait_healthy(bench, cluster)
         admin("topic", "create", "orders", "-p", "1", "--if-not-exists")
         admin("produce", "orders", lines=lines(rounds)[-PER_ROUND:])
-        backup = admin.json("backup", "create")["backup"]["id"]
+        backup = Admin(old, [broker]).json("backup", "create")["backup"]["id"]
         stop(broker)
         return backup
     broker.write_config(settings)
@@ -303,7 +303,7 @@ def test_the_topic_stays_with_its_registry(bench, old):
     wait_healthy(bench, cluster)
     admin("topic", "create", "_schemas", "-p", "1", "-c", "cleanup.policy=compact")
     register()
-    assert "no built-in schema registry" in admin("schema", "ls", code=1)
+    assert "needs kvorum.version" in admin("schema", "ls", code=1)
     stop(broker)
     start(broker, bench.binary)
     wait_healthy(bench, cluster)
@@ -345,7 +345,7 @@ def test_protobuf_messages_after_a_map_keep_their_ids_and_types(bench, old, tmp_
     Admin(old, [broker])("produce", "events", "--schema", "events-value:1:Event.Paid", lines=['{"paid": 990}'])
     before = observe()
     assert before[:2] == ([1, 1, 1], [{"paid": 990}])
-    old_backup = admin.json("backup", "create")["backup"]["id"]
+    old_backup = Admin(old, [broker]).json("backup", "create")["backup"]["id"]
     stop(broker)
     start(broker, bench.binary)
     wait_healthy(bench, registry.cluster)
@@ -479,7 +479,7 @@ def test_a_restore_raises_an_offset_in_the_backup_of_the_release(bench, old):
     fill(cluster, "orders", range(100))
     commit(cluster, "billing", "orders", 30)
     admin("topic", "trim", "orders", "--before-offset", "70", "--yes")
-    admin("backup", "create")
+    Admin(old, [broker])("backup", "create")
     stop(broker)
     start(broker, bench.binary)
     wait_healthy(bench, cluster)

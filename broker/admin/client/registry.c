@@ -1,5 +1,4 @@
 #include "broker/admin/client/registry.h"
-#include "proto/cluster/levels.h"
 
 #include <errno.h>
 
@@ -20,7 +19,7 @@ static void fail(struct call *k, int error, const char *text)
     kc_response_set_error(&k->last.base, error, text);
 }
 
-/* Apache Kafka and earlier releases close the connection on a request that they do not know. */
+/* Apache Kafka closes the connection on a request that it does not know. */
 static bool lacks_registry(struct call *k)
 {
     const struct kw_api_versions_response *versions = cli_client_versions(k->client, k->arena);
@@ -28,7 +27,7 @@ static bool lacks_registry(struct call *k)
         return false;
     for (int32_t i = 0; i < versions->supported_features_count; i++) {
         if (kw_str_is(versions->supported_features[i].name, "kvorum.version"))
-            return versions->supported_features[i].max_version < KC_LEVEL_REGISTRY;
+            return false;
     }
     return true;
 }

@@ -137,9 +137,7 @@ const Kvorum__RegistrySchema *cli_history_next(struct cli_history *h)
         if (h->left_ > 0) {
             const Kvorum__RegistrySchema *s = h->page->schemas[--h->left_];
             if (s->version >= h->filter_.before_version)
-                /* A registry leader of an earlier release ignores before_version, and returns all
-                 * versions. */
-                continue;
+                continue; /* the paging must advance, whatever a broker returns */
             h->filter_.before_version = s->version;
             return s;
         }

@@ -86,15 +86,7 @@ static bool is_complete(const Kvorum__RegistryResponse *found, const struct cli_
             return false;
     }
     return found->skipped + found->n_schemas > 0 || f->referenced_by ||
-           (f->subject == NULL && f->id == 0);
-}
-
-/* A leader of an earlier release ignores the GUID, and returns any schema or none. */
-static bool has_guid(const Kvorum__RegistryResponse *found, const struct kb_uuid *wanted)
-{
-    struct kb_uuid guid;
-    return found->n_schemas > 0 && kc_guid_of(found->schemas[0], &guid) &&
-           kb_uuid_equal(&guid, wanted);
+           (f->subject == NULL && f->id == 0 && f->guid == NULL);
 }
 
 const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
@@ -139,10 +131,6 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
         return found;
     if (found->code == KC_REGISTRY_OK && !is_complete(found, &filter))
         return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "The response is incomplete");
-    if (found->code == KC_REGISTRY_OK && filter.guid != NULL && !has_guid(found, filter.guid))
-        return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE,
-                                   "The leader of " KC_REGISTRY_TOPIC
-                                   " cannot find schemas by GUID. Upgrade it to 0.8.0");
     return checked(r, found);
 }
 

@@ -47,8 +47,7 @@ struct cli_schema_filter {
     const char *subject_prefix;
     const char *text;
     uint32_t limit;
-    /* The following fields only narrow the response. A registry leader of an earlier release
-     * ignores them. */
+    /* The following fields only narrow the response. */
     uint32_t skip;
     int64_t before_version;
     const Kvorum__RegistrySchema *like; /* this schema's references are sent as refers_to */

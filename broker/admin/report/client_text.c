@@ -5,6 +5,7 @@
 
 #include "broker/admin/report/client_text.h"
 #include "broker/admin/report/cluster.h"
+#include "broker/admin/report/floor.h"
 #include "broker/admin/util/progress.h"
 
 enum { REFRESH_TRIES_MAX = 3 };
@@ -30,7 +31,8 @@ int cli_bootstrap_fail(const char *list)
 
 int cli_client_init(struct cli_client *c, const struct cli_args *args)
 {
-    return cli_client_open(c, args) == 0 ? CLI_OK : cli_bootstrap_fail(args->bootstrap);
+    return cli_client_open(c, args) == 0 ? cli_floor_check_broker(c)
+                                         : cli_bootstrap_fail(args->bootstrap);
 }
 
 const char *cli_client_name(const struct cli_client *c, int32_t node_id)

@@ -5,7 +5,7 @@
 
 /* Client calls that print their errors on stderr and return an exit code. */
 
-/* cli_client_open. CLI_OK or CLI_USAGE; release the client in both cases. */
+/* cli_client_open and cli_floor_check_broker. Returns an exit code; release the client anyway. */
 int cli_client_init(struct cli_client *c, const struct cli_args *args);
 /* All topics and brokers; when one of these names is missing, once more a little later: another
  * node may just have created it. CLI_OK, or the exit code, told on stderr. */

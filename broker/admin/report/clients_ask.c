@@ -1,16 +1,5 @@
 #include "broker/admin/report/clients.h"
-#include "proto/cluster/levels.h"
 #include "proto/kafka/error.h"
-
-/* An older node would close the connection, and log a rejected request. */
-static bool has_request(const Kvorum__StatusResponse *s)
-{
-    for (size_t i = 0; i < s->n_features; i++) {
-        if (s->features[i]->name != NULL && strcmp(s->features[i]->name, "kvorum.version") == 0)
-            return s->features[i]->level_max >= KC_LEVEL_CLIENT_USAGE;
-    }
-    return false;
-}
 
 static const char *keep(struct cli_client_nodes *nodes, const char *text)
 {
@@ -28,8 +17,6 @@ static void add_responder(struct cli_client_nodes *nodes, const struct cli_clust
     nodes->denied |= r->status->denied != NULL;
     if (r->status->denied != NULL)
         n->obstacle = kb_arena_printf(&nodes->arena, "refuses (%s)", r->status->denied);
-    else if (!has_request(r->status))
-        n->obstacle = "runs a release before 0.8.0";
 }
 
 void cli_client_nodes_of(const struct cli_args *args, const struct cli_cluster *c,

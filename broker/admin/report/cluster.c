@@ -7,6 +7,7 @@
 #include "broker/admin/report/client_text.h"
 #include "broker/admin/report/cluster.h"
 #include "broker/admin/report/directories.h"
+#include "broker/admin/report/floor.h"
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/util/local.h"
 #include "proto/base/address.h"
@@ -339,7 +340,7 @@ static int gather_once(const struct cli_args *args, bool local, struct cli_clust
         c->best = NULL;
         return CLI_UNAUTHORIZED;
     }
-    return CLI_OK;
+    return cli_floor_check_status(args, c->best);
 }
 
 int cli_cluster_gather(const struct cli_args *args, bool local, struct cli_cluster *ret)

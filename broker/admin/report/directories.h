@@ -7,7 +7,7 @@
 
 /* A log directory of a node. The strings borrow from the status responses. */
 struct cli_directory {
-    const char *path;  /* NULL: unknown, because the node is down or of an older release */
+    const char *path;  /* NULL: unknown, because the node is down */
     const char *id;    /* NULL: it is offline, and has never been used */
     const char *state; /* online, slow, stalled, full or offline */
     bool cordoned;

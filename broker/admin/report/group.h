@@ -125,9 +125,7 @@ enum { CLI_STUCK_AFTER_MS = 5 * 60 * 1000 };
 
 struct cli_ages {
     size_t unknown;   /* rows with lag for which it is not known whether they are stuck */
-    int32_t old_node; /* one whose release cannot say; -1: none */
-    bool unfinalized; /* the feature level is too low for share groups to report these ages */
-    bool unsupported; /* the cluster is Apache Kafka */
+    bool unsupported; /* the cluster is Apache Kafka, or below the floor */
 };
 /* Fills lag_ms, unread_offset and stuck_ms of all rows, whose log ends must be filled. It may
  * extend the client's deadline by 1.5 s. Nothing is retried or printed. */

@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "broker/admin/report/floor.h"
 #include "broker/admin/report/group.h"
-#include "proto/cluster/levels.h"
 #include "proto/cluster/unpack.h"
 #include "proto/cluster/unread.pb-c.h"
 
@@ -135,16 +135,6 @@ static struct batch *list_batches(struct lookup *lookups, size_t count, size_t *
     return batches;
 }
 
-/* The highest kvorum.version that the broker supports; 0 for Apache Kafka. */
-static int32_t supported_level(const struct kw_api_versions_response *got)
-{
-    for (int32_t i = 0; i < got->supported_features_count; i++) {
-        if (kw_str_is(got->supported_features[i].name, "kvorum.version"))
-            return got->supported_features[i].max_version;
-    }
-    return 0;
-}
-
 /* Keeps the batches whose leader knows the request; any other would close the connection. */
 static size_t keep_supported(struct cli_client *c, struct kb_arena *arena, struct batch *batches,
                              size_t count, struct cli_ages *ret)
@@ -162,11 +152,8 @@ static size_t keep_supported(struct cli_client *c, struct kb_arena *arena, struc
                                         .request = &request};
     (void)cli_client_call(c, arena, calls, count);
     for (size_t i = 0; i < count; i++) {
-        int32_t level = calls[i].result == 0 ? supported_level(calls[i].response) : 0;
-        if (level >= KC_LEVEL_UNREAD_RECORDS)
+        if (cli_finalized_level(calls[i].response) >= CLI_FLOOR)
             batches[kept++] = batches[i];
-        else if (level > 0)
-            ret->old_node = calls[i].node_id;
         else if (calls[i].result == 0)
             ret->unsupported = true;
     }
@@ -296,21 +283,15 @@ static void ask(struct cli_client *c, struct kb_arena *arena, const struct batch
 struct cli_ages cli_groups_ages(struct cli_client *c, struct kb_arena *arena,
                                 struct cli_group *groups, size_t groups_count)
 {
-    struct cli_ages ages = {.old_node = -1};
+    struct cli_ages ages = {0};
     size_t items_count = 0, lookups_count = 0, count = 0;
     struct item *items = list_items(c->args, groups, groups_count, &items_count);
     struct lookup *lookups = list_lookups(c, items, items_count, &lookups_count);
     struct batch *batches = list_batches(lookups, lookups_count, &count);
     c->deadline_ms = MAX(c->deadline_ms, cli_now_ms() + TIME_MS_MIN);
     ask(c, arena, batches, keep_supported(c, arena, batches, count, &ages), groups, groups_count);
-    for (size_t i = 0; i < items_count; i++) {
-        const struct cli_group_row *row = items[i].row;
-        bool lacks_commit_time = row->lag_ms >= 0 && row->stuck_ms < 0;
-        ages.unknown += row->lag_ms < 0 || lacks_commit_time;
-        ages.unfinalized |= lacks_commit_time && row->is_share;
-        if (lacks_commit_time && !row->is_share)
-            ages.old_node = items[i].group->coordinator;
-    }
+    for (size_t i = 0; i < items_count; i++)
+        ages.unknown += items[i].row->lag_ms < 0 || items[i].row->stuck_ms < 0;
     (void)kb_free(batches);
     (void)kb_free(lookups);
     (void)kb_free(items);

@@ -6,7 +6,7 @@
 
 enum { SENTENCES_MAX = 5 };
 
-/* NULL if the node is out of service, or of a release that does not report this. */
+/* NULL if the node is out of service. */
 static const Kvorum__StatusTransactions *report_of(const struct cli_node *n)
 {
     return cli_node_serves(n) && !n->fenced ? n->status->transactions : NULL;

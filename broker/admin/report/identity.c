@@ -14,47 +14,6 @@ static const char *cluster_id_of(const Kvorum__StatusResponse *s)
     return s->cluster_id != NULL ? s->cluster_id : s->configured_cluster_id;
 }
 
-static bool have_disjoint_voters(const Kvorum__StatusResponse *a, const Kvorum__StatusResponse *b)
-{
-    if (a->n_brokers == 0 || b->n_brokers == 0)
-        return false; /* before replay, the voters come from the configuration */
-    for (size_t i = 0; i < a->n_voters; i++) {
-        for (size_t k = 0; k < b->n_voters; k++) {
-            if (a->voters[i] == b->voters[k])
-                return false;
-        }
-    }
-    return a->n_voters > 0 && b->n_voters > 0;
-}
-
-static bool same_endpoints(const Kvorum__StatusBroker *a, const Kvorum__StatusBroker *b)
-{
-    bool same = a->n_endpoints == b->n_endpoints;
-    for (size_t i = 0; same && i < a->n_endpoints; i++)
-        same = a->endpoints[i]->port == b->endpoints[i]->port &&
-               !texts_differ(a->endpoints[i]->host, b->endpoints[i]->host);
-    return same;
-}
-
-/* A broker epoch is the index of its registration record. Every node of the same cluster that has
- * applied that index has this registration or a later one. */
-static bool lacks_a_registration(const Kvorum__StatusResponse *s, const Kvorum__StatusResponse *of)
-{
-    for (size_t i = 0; i < of->n_brokers; i++) {
-        const Kvorum__StatusBroker *want = of->brokers[i];
-        bool found = want->epoch == 0 || want->epoch > s->applied_index;
-        for (size_t k = 0; !found && k < s->n_brokers; k++) {
-            const Kvorum__StatusBroker *have = s->brokers[k];
-            found = have->node_id == want->node_id &&
-                    (have->epoch > want->epoch ||
-                     (have->epoch == want->epoch && same_endpoints(have, want)));
-        }
-        if (!found)
-            return true;
-    }
-    return false;
-}
-
 bool cli_same_process(const Kvorum__StatusResponse *a, const Kvorum__StatusResponse *b)
 {
     return a->node_id == b->node_id && a->incarnation == b->incarnation;
@@ -66,12 +25,7 @@ bool cli_clusters_differ(const Kvorum__StatusResponse *a, const Kvorum__StatusRe
         return true;
     if (a->cluster_id == NULL || b->cluster_id == NULL || cli_same_process(a, b))
         return false;
-    if (a->bootstrap_id != 0 && b->bootstrap_id != 0)
-        return a->bootstrap_id != b->bootstrap_id;
-    /* Older brokers report no bootstrap id. Look for what one Raft log cannot produce. */
-    bool two_leaders = a->in_office && b->in_office && a->term == b->term;
-    return two_leaders || have_disjoint_voters(a, b) || lacks_a_registration(a, b) ||
-           lacks_a_registration(b, a);
+    return a->bootstrap_id != 0 && b->bootstrap_id != 0 && a->bootstrap_id != b->bootstrap_id;
 }
 
 /* 2: in a cluster. 1: configured for one. 0: neither. */

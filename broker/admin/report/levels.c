@@ -1,7 +1,5 @@
 #include "broker/admin/report/levels.h"
 
-#include "broker/admin/client/client.h"
-
 /* Grows from release to release. */
 static int64_t level_sum(const Kvorum__StatusResponse *s)
 {
@@ -136,39 +134,10 @@ void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
     }
 }
 
-int cli_need_level(const struct cli_cluster *c, const char *what, int32_t level)
+int cli_need_member(const struct cli_cluster *c, const char *what)
 {
-    const Kvorum__StatusResponse *s = c->best;
-    if (s->cluster_id == NULL) {
-        cli_error("%s: no node that responded is part of a cluster. See: kvorum status", what);
-        return CLI_FAILED;
-    }
-    return cli_finalized_level(s) >= level ? CLI_OK : cli_level_fail(what, level);
-}
-
-int32_t cli_finalized_level(const Kvorum__StatusResponse *s)
-{
-    for (size_t i = 0; s != NULL && i < s->n_features; i++) {
-        if (kw_str_is(kw_str_of(s->features[i]->name), "kvorum.version"))
-            return s->features[i]->finalized;
-    }
-    return 0;
-}
-
-int32_t cli_broker_level(struct cli_client *c, struct kb_arena *arena)
-{
-    const struct kw_api_versions_response *got = cli_client_versions(c, arena);
-    for (int32_t i = 0; got != NULL && i < got->finalized_features_count; i++) {
-        if (kw_str_is(got->finalized_features[i].name, "kvorum.version"))
-            return got->finalized_features[i].max_version_level;
-    }
-    return 0;
-}
-
-int cli_level_fail(const char *what, int32_t level)
-{
-    cli_error(
-        "%s: this needs kvorum.version %d. Upgrade every node, then run: kvorum feature upgrade",
-        what, level);
+    if (c->best->cluster_id != NULL)
+        return CLI_OK;
+    cli_error("%s: no node that responded is part of a cluster. See: kvorum status", what);
     return CLI_FAILED;
 }

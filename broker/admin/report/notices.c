@@ -244,22 +244,12 @@ static void warn_of_transactions(const struct cli_cluster *c, const Kvorum__Stat
     }
 }
 
-/* 0: the topic does not exist. Older brokers only show it in their list of partitions. */
-static size_t offsets_replicas(const Kvorum__StatusResponse *s)
-{
-    for (size_t i = 0; i < s->n_partitions; i++) {
-        if (strcmp(s->partitions[i]->topic, "__consumer_offsets") == 0)
-            return s->partitions[i]->n_replicas;
-    }
-    return s->offsets_replicas;
-}
-
 /* The active controller's settings decide how topics are created. */
 static void warn_of_replication(const struct cli_cluster *c, json_t *list)
 {
     const Kvorum__StatusResponse *s = c->best;
     struct kb_buf text = {0};
-    size_t replicas = offsets_replicas(s);
+    size_t replicas = s->offsets_replicas; /* 0: the topic does not exist */
     size_t brokers = 0;
     for (size_t i = 0; i < c->nodes_count; i++)
         brokers += !c->nodes[i].controller_only;

@@ -3,19 +3,16 @@
 
 #include <errno.h>
 
-#include "broker/admin/report/levels.h"
-
-bool cli_trash_is_supported(struct cli_client *c, struct kb_arena *arena)
-{
-    return cli_broker_level(c, arena) >= KC_LEVEL_TRASH;
-}
+#include "broker/admin/report/floor.h"
 
 int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *what)
 {
     int r = cli_refresh_for(c, what, NULL, 0);
-    if (r != CLI_OK || cli_trash_is_supported(c, arena))
+    if (r != CLI_OK || cli_is_kvorum(c, arena))
         return r;
-    return cli_level_fail(what, KC_LEVEL_TRASH);
+    cli_error("%s: this cluster has no trash. Apache Kafka and Kvorum's first release have none",
+              what);
+    return CLI_FAILED;
 }
 
 const struct cli_request *cli_ask_brokers(struct cli_client *c, struct kb_arena *arena,

@@ -7,8 +7,6 @@
 #include "broker/admin/report/client_text.h"
 #include "proto/cluster/trash.pb-c.h"
 
-/* False for Apache Kafka and below kvorum.version 6. Prints nothing. */
-bool cli_trash_is_supported(struct cli_client *c, struct kb_arena *arena);
 /* Refreshes the metadata, and fails if the cluster has no trash. */
 int cli_trash_begin(struct cli_client *c, struct kb_arena *arena, const char *what);
 /* One of Kvorum's own requests to each broker of the metadata, in that order. A response is NULL if

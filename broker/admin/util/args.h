@@ -152,6 +152,7 @@ struct cli_args {
     bool no_headers;
     bool no_color;
     bool help;
+    bool needs_floor; /* see report/floor.h */
     const char *bootstrap;
     const char *profile;      /* --profile */
     const char *plan_profile; /* the profile in use, if the command asks for confirmation */

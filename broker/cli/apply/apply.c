@@ -1,7 +1,7 @@
 /* kvorum apply: read, compare, validate, ask, change, and compare again. */
 #include "broker/cli/apply/apply.h"
 
-#include "broker/admin/report/levels.h"
+#include "broker/admin/report/floor.h"
 #include "broker/cli/apply/private.h"
 #include "broker/cli/cmd/access/client.h"
 
@@ -218,7 +218,7 @@ static int verify(const struct apply_run *run)
 static void warn_of_deleted_users(const struct apply_run *run)
 {
     const struct apply_changes *deleted = &run->plan.steps[APPLY_DELETE_USER];
-    if (deleted->count == 0 || cli_broker_level(run->client, run->arena) <= 0)
+    if (deleted->count == 0 || !cli_is_kvorum(run->client, run->arena))
         return;
     for (size_t i = 0; i < deleted->count; i++)
         cli_user_warn_if_connected(run->client->args, deleted->items[i].item->name);

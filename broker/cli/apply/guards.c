@@ -1,3 +1,4 @@
+#include "broker/admin/report/floor.h"
 #include "broker/cli/apply/private.h"
 #include "broker/admin/client/security.h"
 #include "broker/cli/cmd/access/acl_open.h"
@@ -136,17 +137,6 @@ static int check_may_alter(struct apply_run *run)
                           KW_STR("changing users and ACLs needs Alter on the cluster"));
 }
 
-static int check_role_denials(struct apply_run *run)
-{
-    const struct apply_changes *denials = &run->plan.steps[APPLY_ADD_DENY];
-    struct cli_acl_list list = {0};
-    for (size_t i = 0; i < denials->count; i++)
-        cli_acl_list_add(&list, denials->items[i].item->acl);
-    int r = cli_acls_guard_roles(run->client, run->arena, "cannot add ACLs", &list);
-    (void)kb_free(list.items);
-    return r;
-}
-
 /* Why the caller may alter the cluster, or NULL. */
 static const Kvorum__AclCheckResponse *ask_about_caller(struct apply_run *run)
 {
@@ -243,7 +233,7 @@ int apply_guard(struct apply_run *run)
     warn_of_local_retention(run->arena, &steps[APPLY_CREATE_TOPIC]);
     warn_of_local_retention(run->arena, &steps[APPLY_ALTER_CONFIGS]);
     cli_client_renew(run->client);
-    bool is_kvorum = cli_trash_is_supported(run->client, run->arena);
+    bool is_kvorum = cli_is_kvorum(run->client, run->arena);
     int r = deletes ? check_deletions(run) : CLI_OK;
     if (r == CLI_OK && deletes && is_kvorum)
         r = check_mirrors(run);
@@ -251,7 +241,5 @@ int apply_guard(struct apply_run *run)
         warn_of_trash(run);
     if (r == CLI_OK && acls + steps[APPLY_DELETE_USER].count + steps[APPLY_SET_PASSWORD].count > 0)
         r = check_may_alter(run);
-    if (r == CLI_OK)
-        r = check_role_denials(run);
     return r == CLI_OK && acls > 0 ? check_acls(run, is_kvorum) : r;
 }

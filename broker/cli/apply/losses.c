@@ -1,5 +1,6 @@
 /* Finds the config changes that make a topic keep fewer records. It compares limits instead of
  * counting records, so a file that has passed a dry run does not fail a minute later. */
+#include "broker/admin/report/floor.h"
 #include "broker/cli/apply/private.h"
 #include "broker/cli/cmd/cleanup_change.h"
 #include "broker/cli/cmd/topic.h"
@@ -94,7 +95,7 @@ static int ask_broker(struct apply_run *run, int32_t node_id,
 static int ask_brokers(struct apply_run *run, const struct kw_describe_configs_request *request)
 {
     const struct kw_metadata_response *m = run->client->metadata;
-    bool is_kvorum = cli_trash_is_supported(run->client, run->arena);
+    bool is_kvorum = cli_is_kvorum(run->client, run->arena);
     int r = m->brokers_count == 0 ? ask_broker(run, CLI_ANY_NODE, request, is_kvorum) : CLI_OK;
     for (int32_t i = 0; r == CLI_OK && i < m->brokers_count; i++)
         r = ask_broker(run, m->brokers[i].node_id, request, is_kvorum);

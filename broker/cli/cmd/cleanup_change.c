@@ -114,7 +114,7 @@ static struct value value_after(const struct cli_config_change *change,
     int source = (int)source_of(&change->target);
     if (edit != NULL && *edit == '=' && (w == NULL || w->config_source >= source))
         return (struct value){kw_str_of(edit + 1), 1};
-    if (w == NULL) /* an older broker lacks the key, and a delay is listed only while it is set */
+    if (w == NULL) /* a delay is listed only while it is set */
         return (struct value){kw_str_of(keys[key].built_in), 1};
     if (edit != NULL && w->config_source == source)
         return inherited(w, key, source);

@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-#include "broker/admin/report/levels.h"
+#include "broker/admin/report/floor.h"
 #include "broker/cli/cmd/configs.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/space.h"
 
-enum { EARLIEST_LOCAL = -4, DEFAULT_SEGMENT_BYTES = 1 << 30, WAIT_MS = 3000, TRIM_LEVEL = 6 };
+enum { EARLIEST_LOCAL = -4, DEFAULT_SEGMENT_BYTES = 1 << 30, WAIT_MS = 3000 };
 
 struct item {
     const struct cli_deletion *deletion;
@@ -152,7 +152,7 @@ static void measure(struct cli_client *c, struct kb_arena *arena, struct item *i
                                         .api_key = KW_API_DESCRIBE_LOG_DIRS,
                                         .request = &request};
     limit_wait(c);
-    bool can_trim = cli_broker_level(c, arena) >= TRIM_LEVEL;
+    bool can_trim = cli_is_kvorum(c, arena);
     (void)cli_client_call(c, arena, calls, brokers);
     for (size_t i = 0; i < brokers; i++) {
         const struct kw_describe_log_dirs_response *got = calls[i].response;

@@ -49,12 +49,9 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
     bool healthy = passes_locally(args, s);
     json_t *why = json_array();
     cli_node_problems(s, why);
-    if (!healthy && is_running(s)) {
-        (void)json_array_append_new(
-            why, json_string(s->has_replicas_catching_up
-                                 ? "some of its replicas are not back in their ISRs"
-                                 : "--in-sync needs a broker of release 0.5.0 or later"));
-    }
+    if (!healthy && is_running(s))
+        (void)json_array_append_new(why,
+                                    json_string("some of its replicas are not back in their ISRs"));
     if (args->json && !args->quiet) {
         cli_json_print(args, json_pack("{s:b, s:i, s:s, s:O}", "healthy", healthy, "node_id",
                                        s->node_id, "state", s->state, "reasons", why));

@@ -39,8 +39,7 @@ static bool needs_election(const struct cli_args *args,
     return p->leader_id < 0 && is_replica;
 }
 
-/* Lists the leaderless partitions in the request by name, because controllers before 0.5.0 refuse
- * an unclean election of all partitions. */
+/* A plan names each of its partitions. */
 static void choose_leaderless(const struct cli_client *c, struct kb_arena *arena,
                               struct kw_elect_leaders_request *request)
 {
@@ -253,7 +252,7 @@ static int elect(struct cli_client *c, struct kb_arena *arena)
     if (has_plans == -EACCES)
         return cli_kafka_fail(FAILURE, KW_CLUSTER_AUTHORIZATION_FAILED,
                               KW_STR("a plan needs the Describe permission on the cluster"));
-    cli_error("%s: --dry-run and --node need kvorum.version 6. See: kvorum feature ls", FAILURE);
+    cli_error("%s: --dry-run and --node need a broker of Kvorum that responds", FAILURE);
     return CLI_FAILED;
 }
 

@@ -89,7 +89,7 @@ static int reorder(struct cli_client *c, struct kb_arena *arena, const struct mo
         .replicas_count = m->replicas_count};
     struct kw_alter_partition_reassignments_request_topic topic = {
         .name = m->topic, .partitions = &partition, .partitions_count = 1};
-    /* Version 0, the only one of older brokers, cannot forbid a change of the factor. */
+    /* Version 0, the only one before Kafka 4.1, cannot forbid a change of the factor. */
     const struct kw_alter_partition_reassignments_request request = {
         .timeout_ms = cli_server_timeout_ms(c),
         .allow_replication_factor_change = true,

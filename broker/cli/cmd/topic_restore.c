@@ -23,17 +23,10 @@ struct losses {
     bool everything;
 };
 
-/* Brokers before 0.6.0 state neither number. */
-static size_t former_replicas(const Kvorum__TrashPartition *p)
-{
-    return p->has_replication_factor ? p->replication_factor : p->n_replicas;
-}
-
 static size_t future_replicas(const Kvorum__TrashPartition *p)
 {
-    return p->has_possible_replicas && p->possible_replicas < former_replicas(p)
-               ? p->possible_replicas
-               : former_replicas(p);
+    return p->possible_replicas < p->replication_factor ? p->possible_replicas
+                                                        : p->replication_factor;
 }
 
 static struct losses losses_of(const struct restore *r)
@@ -44,7 +37,7 @@ static struct losses losses_of(const struct restore *r)
         struct cli_copies copies = cli_trash_copies(&r->trash, r->topic, i);
         l.first = l.records == 0 ? i : l.first;
         l.records += r->topic->unfinished || copies.complete + copies.silent_complete == 0;
-        l.replicas += future_replicas(p) < former_replicas(p);
+        l.replicas += future_replicas(p) < p->replication_factor;
         l.everything &= copies.count + copies.silent == 0 && !p->in_bucket;
     }
     return l;

@@ -1,4 +1,5 @@
 /* What kvorum topic rm tells before it deletes. */
+#include "broker/admin/report/floor.h"
 #include "broker/admin/report/group.h"
 #include "broker/cli/cmd/trash.h"
 
@@ -151,7 +152,7 @@ char *cli_topic_rm_plan(struct cli_client *c, struct kb_arena *arena, json_t **r
     struct cli_trash trash = {0};
     struct groups groups = {0};
     struct kb_buf text = {0};
-    if (cli_trash_is_supported(c, arena) &&
+    if (cli_is_kvorum(c, arena) &&
         cli_trash_load(c, arena, args->operands, args->operands_count, &trash) != CLI_OK)
         trash = (struct cli_trash){0};
     (void)cli_groups_list(c, arena, &groups.list, &groups.count);

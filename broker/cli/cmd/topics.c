@@ -1,6 +1,7 @@
 /* kvorum topic ls, create, alter, rm. */
 #include <stdlib.h>
 
+#include "broker/admin/report/floor.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/deletions.h"
 #include "broker/cli/cmd/local_retention.h"
@@ -565,7 +566,7 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     if (r != CLI_OK || c->args->dry_run)
         return r;
     cli_client_renew(c);
-    if (c->args->topic.purge && cli_trash_is_supported(c, arena))
+    if (c->args->topic.purge && cli_is_kvorum(c, arena))
         return purge_topics(c, arena, &d);
     return delete_topics(c, arena, &d);
 }

@@ -200,7 +200,7 @@ static int scan_transaction(struct scan *s, const struct kw_describe_producers_r
                 "%.*s-%d: the transaction of producer %" PRId64
                 " was left open, because it may belong "
                 "to a transactional id that you may not describe. Use a user with Describe on "
-                "transactional-id:*, on brokers of release 0.5.0 or later",
+                "transactional-id:*",
                 CLI_STR(s->topic), s->partition, p->producer_id);
         add_row(s, p, id, "unknown");
         return s->aborts ? CLI_UNAUTHORIZED : CLI_OK;

@@ -1,8 +1,7 @@
 /* Moves replicas between the log directories of their brokers: a few at a time, and on one broker
- * at a time. Below kvorum.version 9, such a replica leaves the ISR until it is copied. */
+ * at a time. */
 #include "broker/cli/plan/directories.h"
 #include "broker/cli/scale/private.h"
-#include "proto/cluster/levels.h"
 
 enum {
     WAVE_REPLICAS_MAX = 32,
@@ -87,7 +86,7 @@ static void warn_of_room(struct scale *s, const struct scale_broker *b, struct k
 }
 
 /* Returns the number of selected replicas that must stay in a cordoned directory. */
-static size_t plan_broker(struct scale *s, const struct scale_broker *b, bool copies)
+static size_t plan_broker(struct scale *s, const struct scale_broker *b)
 {
     const struct scale_state *state = &s->state;
     struct plan_directory *directories = kb_new_array(struct plan_directory, b->directories_count);
@@ -109,8 +108,7 @@ static size_t plan_broker(struct scale *s, const struct scale_broker *b, bool co
         replicas[count++] = (struct plan_replica){.topic = topic,
                                                   .size_bytes = p->size_bytes,
                                                   .leader = p->target.at[0] == b->id,
-                                                  .movable = p->selected && !s->args->cancel &&
-                                                             (p->target.count > 1 || copies),
+                                                  .movable = p->selected && !s->args->cancel,
                                                   .directory = (size_t)at};
     }
     plan_directories(directories, b->directories_count, replicas, count);
@@ -142,7 +140,7 @@ static size_t count_unlisted(const struct scale *s, const struct scale_broker *b
     return count;
 }
 
-static void plan_and_explain(struct scale *s, const struct scale_broker *b, bool copies)
+static void plan_and_explain(struct scale *s, const struct scale_broker *b)
 {
     size_t cordoned = 0;
     bool has_failed = false;
@@ -151,7 +149,7 @@ static void plan_and_explain(struct scale *s, const struct scale_broker *b, bool
         has_failed |= b->directories[i].cordoned && b->directories[i].offline;
     }
     bool all = cordoned == b->directories_count;
-    size_t left = all ? 0 : plan_broker(s, b, copies);
+    size_t left = all ? 0 : plan_broker(s, b);
     size_t offline = has_failed && !all && !s->args->cancel ? count_unlisted(s, b) : 0;
     s->directory_moves.stranded += left + offline;
     if (s->started || s->args->cancel || cordoned == 0)
@@ -168,10 +166,8 @@ static void plan_and_explain(struct scale *s, const struct scale_broker *b, bool
     else if (left > 0)
         scale_note(s,
                    "Replicas that stay in a cordoned directory of node %d: %zu. No other directory "
-                   "has room%s.",
-                   b->id, left,
-                   copies ? ""
-                          : ", or they are the only copy, which can move from kvorum.version 9");
+                   "has room.",
+                   b->id, left);
     else
         scale_note(s,
                    "The trash, stray logs and the metadata log stay in a cordoned directory of "
@@ -181,11 +177,10 @@ static void plan_and_explain(struct scale *s, const struct scale_broker *b, bool
 
 void scale_plan_directories(struct scale *s)
 {
-    bool copies = !scale_is_below_level(s, KC_LEVEL_DIRECTORY_COPIES);
     s->directory_moves.count = s->directory_moves.stranded = 0;
     for (size_t i = 0; i < s->state.brokers_count; i++) {
         if (s->state.brokers[i].directories_count > 1)
-            plan_and_explain(s, &s->state.brokers[i], copies);
+            plan_and_explain(s, &s->state.brokers[i]);
     }
 }
 
@@ -212,14 +207,7 @@ static struct wave next_wave(const struct scale *s, struct scale_directory_move 
 static int take_error(struct scale *s, struct scale_directory_move *m, int16_t error)
 {
     char what[512];
-    if (error == KW_NOT_ENOUGH_REPLICAS) {
-        m->refused = true;
-        scale_note(s,
-                   "%.*s-%d stays in %.*s: without this replica, it would be below "
-                   "min.insync.replicas.",
-                   CLI_STR(m->topic), m->index, CLI_STR(m->from));
-    }
-    if (error == KW_NONE || error == KW_NOT_ENOUGH_REPLICAS || error == KW_REPLICA_NOT_AVAILABLE ||
+    if (error == KW_NONE || error == KW_REPLICA_NOT_AVAILABLE ||
         error == KW_UNKNOWN_TOPIC_OR_PARTITION)
         return CLI_OK;
     (void)snprintf(what, sizeof(what), "cannot move %.*s-%d to %.*s on node %d", CLI_STR(m->topic),
@@ -307,7 +295,7 @@ static int advance(struct scale *s, struct scale_state *now, struct wave w,
             progress->waiting_for = m->node_id;
             continue;
         }
-        if (m->refused || p == NULL || !plan_has(p->to, m->node_id) ||
+        if (p == NULL || !plan_has(p->to, m->node_id) ||
             (has_arrived(now, p, m) && (plan_has(p->isr, m->node_id) || p->leader < 0))) {
             progress->done++;
             progress->bytes_done += m->size_bytes;
@@ -358,14 +346,6 @@ static int move_wave(struct scale *s, struct scale_state *now, struct wave w,
 static int check_all_moved(struct scale *s)
 {
     const struct scale_directory_moves *m = &s->directory_moves;
-    for (size_t i = 0; i < m->count; i++) {
-        if (m->items[i].refused)
-            return scale_fail(
-                s, CLI_FAILED,
-                "below kvorum.version 9, a replica can move only if its topic has more "
-                "replicas than min.insync.replicas. Upgrade all nodes, then run: kvorum feature "
-                "upgrade");
-    }
     if (m->stranded > 0)
         return scale_fail(s, CLI_FAILED,
                           "cordoned directories still have %zu replica%s. Do not remove their "

@@ -77,7 +77,6 @@ struct scale_directory_move {
     int32_t index;
     struct kw_str from, to;
     int64_t size_bytes;
-    bool refused; /* below kvorum.version 9: the partition has too few replicas */
 };
 struct scale_directory_moves {
     struct scale_directory_move *items; /* the moves of one broker are adjacent */
@@ -123,8 +122,6 @@ int scale_load_nodes(struct scale *s);
 /* Gathers the nodes' status into s->cluster, unless that has been done. Prints nothing, and
  * s->cluster.best may stay NULL. */
 void scale_probe(struct scale *s);
-/* The finalized kvorum.version is known to be lower. */
-bool scale_is_below_level(struct scale *s, int32_t level);
 /* Show the plan and ask. Afterwards s->started says whether to carry it out. */
 int scale_confirm(struct scale *s);
 /* Sleep, or return CLI_INTERRUPTED. */

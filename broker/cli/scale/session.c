@@ -3,7 +3,6 @@
 #include <poll.h>
 #include <stdarg.h>
 
-#include "broker/admin/report/levels.h"
 #include "broker/cli/scale/private.h"
 
 enum { OUTAGE_MS = 60000, REQUEST_MS_MAX = 30000 };
@@ -117,21 +116,8 @@ void scale_probe(struct scale *s)
     (void)cli_cluster_probe(s->args, &s->cluster);
 }
 
-bool scale_is_below_level(struct scale *s, int32_t level)
-{
-    scale_probe(s);
-    int32_t finalized = cli_finalized_level(s->cluster.best);
-    return finalized > 0 && finalized < level;
-}
-
 int scale_confirm(struct scale *s)
 {
-    /* The controller would refuse too, but an older one cannot say why. */
-    if (scale_is_below_level(s, KC_LEVEL_REASSIGNMENT))
-        return scale_fail(
-            s, CLI_FAILED,
-            "this needs kvorum.version %d. Upgrade all nodes, then run: kvorum feature upgrade",
-            KC_LEVEL_REASSIGNMENT);
     bool is_new = scale_show_plan(s);
     scale_warn_of_trash(s);
     scale_show_warnings(s);

@@ -1,4 +1,5 @@
 /* The deleted topics that lose copies with a node. No reassignment moves the trash. */
+#include "broker/admin/report/floor.h"
 #include "broker/admin/report/trash.h"
 #include "broker/cli/scale/private.h"
 
@@ -35,7 +36,7 @@ int scale_plan_trash(struct scale *s)
     s->deleted_topics = json_array();
     c->deadline_ms = cli_now_ms() + (uint64_t)s->args->timeout_ms;
     int r = cli_refresh_for(c, s->what, NULL, 0);
-    if (r == CLI_OK && cli_trash_is_supported(c, &arena))
+    if (r == CLI_OK && cli_is_kvorum(c, &arena))
         r = cli_trash_load(c, &arena, NULL, 0, &trash);
     for (size_t i = 0; r == CLI_OK && trash.listed != NULL && i < trash.listed->n_topics; i++)
         add_topic(s, &trash, trash.listed->topics[i]);

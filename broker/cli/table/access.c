@@ -135,7 +135,7 @@ static const struct cli_command commands[] = {
      .description = "A denial overrides every ACL that allows the operation. The operands are "
                     "those of kvorum acl allow.",
      .examples = {"kvorum acl deny 'User:*' all topic:orders --host 10.9.0.0/16"},
-     .option_docs = {{&cli_opt_force, "deny a role before the upgrade to 0.6.0 is finalized"}}},
+     .option_docs = {{&cli_opt_force, "has no effect"}}},
     {.noun = "acl",
      .verb = "rm",
      .alias = "delete",
@@ -223,8 +223,7 @@ static const struct cli_command commands[] = {
      .option_docs = {{&cli_opt_accept_loss,
                       "delete topics and users, and allow configs that keep fewer records"},
                      {&cli_opt_force,
-                      "with Apache Kafka, confirm that the changes do not lock you out; deny a "
-                      "role before the upgrade to 0.6.0 is finalized"}}},
+                      "with Apache Kafka, confirm that the changes do not lock you out"}}},
 };
 
 const struct cli_section cli_section_access = {"Access", commands,

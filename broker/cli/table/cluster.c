@@ -193,7 +193,7 @@ static const struct cli_command commands[] = {
      .summary = "finalize an upgrade; by default to the newest levels",
      .description = "Run it when all nodes have the new release. Afterwards, they cannot return to "
                     "a release that lacks these levels.",
-     .examples = {"kvorum feature upgrade", "kvorum feature upgrade kvorum.version=7 --yes"}},
+     .examples = {"kvorum feature upgrade", "kvorum feature upgrade kvorum.version=14 --yes"}},
     {.noun = "demo",
      .run = cli_demo,
      .offline = true,

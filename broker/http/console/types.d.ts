@@ -134,7 +134,7 @@ interface KafkaRecord extends KeyValue, Outcome {
 interface Undecoded { count: number; error: string | null }
 interface ReadError { partition: number; error: string; retriable: boolean }
 interface SearchSlice {
-  records: KafkaRecord[]; next: string | null; errors: ReadError[]; undecoded?: Undecoded;
+  records: KafkaRecord[]; next: string | null; errors: ReadError[]; undecoded: Undecoded;
   searched_offsets: number; searched_bytes: number; remaining_offsets: number; partitions: number; partitions_not_started: number;
 }
 interface RecordPage {

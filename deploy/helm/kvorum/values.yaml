@@ -144,8 +144,6 @@ updates:
   # The time for which DNS caches a pod's address. A new pod replicates at once, but gets ready and takes back its
   # leaderships only after this time.
   startDelaySeconds: 30
-  # A new pod sleeps for that time instead, as nodes before 0.6.0 require. "helm upgrade" from chart 0.5.0 implies it.
-  oldNodes: false
   # How long a pod delays its stop while the quorum or min.insync.replicas depends on it.
   stopWaitSeconds: 300
 

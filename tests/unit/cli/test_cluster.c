@@ -175,38 +175,23 @@ START_TEST(nodes__out_of_space_are_not_well)
 }
 END_TEST
 
-/* Three single nodes with one cluster id, as brokers that report no bootstrap id describe them. */
-START_TEST(clusters__are_told_apart_without_a_bootstrap_id)
+START_TEST(clusters__with_one_id_are_told_apart_by_their_bootstrap_ids)
 {
-    enum { BY_LEADERS, BY_VOTERS, BY_REGISTRATIONS, KINDS };
     static int32_t ids[] = {1, 2, 3};
-    for (int kind = 0; kind < KINDS; kind++) {
-        Kvorum__StatusBroker brokers[3];
-        Kvorum__StatusBroker *list[3];
-        struct cluster w;
-        struct cli_cluster c = {0};
-        cluster_init(&w, 3, 0, ids, 1, "shop");
-        for (size_t i = 0; i < 3; i++) {
-            Kvorum__StatusResponse *s = &w.nodes[i];
-            kvorum__status_broker__init(list[i] = &brokers[i]);
-            s->voters = kind == BY_VOTERS ? &ids[i] : ids;
-            s->node_id = brokers[i].node_id = s->voters[0];
-            s->in_office = s->has_term = s->has_incarnation = s->has_applied_index = true;
-            s->incarnation = i + 1;
-            s->term = kind == BY_LEADERS ? 1 : i + 1;
-            s->applied_index = 20;
-            s->brokers = &list[i];
-            s->n_brokers = 1;
-            brokers[i].has_node_id = true;
-            brokers[i].has_epoch = kind == BY_REGISTRATIONS;
-            brokers[i].epoch = 5 + i;
-        }
-        cluster_ask(&w, &c);
-        ck_assert_uint_eq(c.clusters, 3);
-        ck_assert_uint_eq(c.nodes_count, 1);
-        ck_assert_int_eq(c.verdict, CLI_DEGRADED);
-        cli_cluster_release(&c);
+    struct cluster w;
+    struct cli_cluster c = {0};
+    cluster_init(&w, 3, 0, ids, 1, "shop");
+    for (size_t i = 0; i < 3; i++) {
+        Kvorum__StatusResponse *s = &w.nodes[i];
+        s->voters = &ids[i];
+        s->in_office = s->has_bootstrap_id = true;
+        s->bootstrap_id = i + 1;
     }
+    cluster_ask(&w, &c);
+    ck_assert_uint_eq(c.clusters, 3);
+    ck_assert_uint_eq(c.nodes_count, 1);
+    ck_assert_int_eq(c.verdict, CLI_DEGRADED);
+    cli_cluster_release(&c);
 }
 END_TEST
 
@@ -397,7 +382,7 @@ END_TEST
 
 UNIT_MAIN("cli_cluster", controller__that_denies_the_request_is_known_from_the_others,
           controllers__without_a_vote_are_named, overdue_transactions__are_named,
-          clusters__are_told_apart_without_a_bootstrap_id,
+          clusters__with_one_id_are_told_apart_by_their_bootstrap_ids,
           clusters__a_stale_node_is_no_other_cluster, partitions__count_even_if_not_listed,
           limits__fade_from_problem_to_warning, nodes__out_of_space_are_not_well,
           voters__are_not_who_a_file_names, voters__are_not_who_has_lost_its_directory,

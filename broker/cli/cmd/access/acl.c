@@ -143,9 +143,7 @@ static int run_add(struct cli_client *c, struct kb_arena *arena, int8_t permissi
         }
     }
     warn_of_doubts(arena, &list);
-    int r = cli_acls_guard_roles(c, arena, "cannot add ACLs", &list);
-    if (r == CLI_OK)
-        r = cli_acls_guard_open(c, arena, &list);
+    int r = cli_acls_guard_open(c, arena, &list);
     if (r == CLI_OK && c->args->dry_run)
         return end_dry_run(c->args, arena, &list, "add");
     if (r == CLI_OK && list.count > 0)

@@ -126,10 +126,6 @@ int cli_acl_check(struct cli_client *c, struct kb_arena *arena)
                   FAILURE);
         return CLI_UNAUTHORIZED;
     }
-    if (req.roles != NULL && resp->roles == NULL) {
-        cli_error("%s: the broker runs an older release, which ignores roles", FAILURE);
-        return CLI_FAILED;
-    }
     print_decision(c->args, arena, w.resources[0].resource, resp);
     return resp->allowed ? CLI_OK : CLI_FAILED;
 }

@@ -1,6 +1,5 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 
-#include "broker/admin/report/levels.h"
 #include "proto/kafka/roles.h"
 
 enum { REMOVALS_MAX = 1000 }; /* per request */
@@ -54,30 +53,6 @@ int cli_acls_describe(struct cli_client *c, struct kb_arena *arena, const struct
     return CLI_OK;
 }
 
-#define OLD_BROKERS "the upgrade is not finalized, and brokers before 0.6.0 ignore roles"
-
-static bool may_be_ignored(struct cli_client *c, struct kb_arena *arena,
-                           const struct cli_acl_list *list)
-{
-    bool denies_role = false;
-    for (size_t i = 0; i < list->count; i++)
-        denies_role |= list->items[i].permission == KW_ACL_DENY &&
-                       kw_is_role(kw_str_view(list->items[i].principal));
-    int32_t level = denies_role ? cli_broker_level(c, arena) : 0;
-    return level > 0 && level < KC_LEVEL_ROLES;
-}
-
-int cli_acls_guard_roles(struct cli_client *c, struct kb_arena *arena, const char *where,
-                         const struct cli_acl_list *list)
-{
-    if (c->args->force || !may_be_ignored(c, arena, list))
-        return CLI_OK;
-    cli_error("%s: " OLD_BROKERS ". Finalize it first, or run the command with --force for a Deny "
-              "that holds only on upgraded brokers",
-              where);
-    return CLI_FAILED;
-}
-
 int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct cli_acl_list *list)
 {
     static const char failure[] = "cannot add ACLs";
@@ -103,8 +78,6 @@ int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct c
                                resp->results[i].error_message);
     }
     (void)kb_free(req.creations);
-    if (r == CLI_OK && may_be_ignored(c, arena, list))
-        cli_error("warning: " OLD_BROKERS ". A Deny for a role holds only on upgraded brokers");
     return r;
 }
 
@@ -170,7 +143,7 @@ bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
                                    .message = &request.base};
         (void)cli_client_call(c, arena, &call, 1);
         const Kvorum__AclCheckResponse *resp = call.response;
-        if (resp == NULL) /* Kafka and older releases can only say that they have no ACLs */
+        if (resp == NULL) /* Apache Kafka can only say that it has no ACLs */
             return cli_acls_are_disabled(c, arena);
         if (!resp->allowed)
             return false;

@@ -19,9 +19,6 @@ void cli_acl_list_add(struct cli_acl_list *list, struct kw_acl acl);
 /* Append the entries that match. Their texts are in the arena. */
 int cli_acls_describe(struct cli_client *c, struct kb_arena *arena, const struct kw_acl *filter,
                       struct cli_acl_list *list);
-/* Without --force, refuses a role's Deny that an older broker might ignore. */
-int cli_acls_guard_roles(struct cli_client *c, struct kb_arena *arena, const char *where,
-                         const struct cli_acl_list *list);
 int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct cli_acl_list *list);
 /* Renews the client's deadline, because a prompt may have used it up. */
 int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,

@@ -4,7 +4,7 @@
 #include <openssl/rand.h>
 #include <unistd.h>
 
-#include "broker/admin/report/levels.h"
+#include "broker/admin/report/floor.h"
 #include "broker/cli/cmd/access/client.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/util/files.h"
@@ -252,7 +252,7 @@ static int remove_user(struct cli_client *c, struct kb_arena *arena)
     const char *user = c->args->operands[0];
     int r = describe(c, arena, &got);
     bool disconnects = c->args->access.disconnect;
-    bool is_kvorum = r == CLI_OK && cli_broker_level(c, arena) > 0;
+    bool is_kvorum = r == CLI_OK && cli_is_kvorum(c, arena);
     if (r == CLI_OK && disconnects && !is_kvorum) {
         cli_error("--disconnect needs a Kvorum cluster; nothing was changed");
         return CLI_FAILED;

@@ -30,7 +30,7 @@ static int survey(struct cli_backup_run *run, struct survey *s)
     struct cli_cluster c;
     int r = cli_cluster_await(run->args, false, run->client.deadline_ms, &c);
     if (r == CLI_OK)
-        r = cli_need_level(&c, run->what, KC_LEVEL_BUCKET_FOLDERS);
+        r = cli_need_member(&c, run->what);
     if (r == CLI_OK)
         r = ask_brokers(run, &c, s);
     cli_cluster_release(&c);

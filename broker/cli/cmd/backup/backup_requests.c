@@ -14,7 +14,6 @@ enum {
 static int check_cluster(const struct cli_backup_run *run)
 {
     struct cli_cluster c;
-    bool moves_ends = run->args->backup.until != NULL || run->args->backup.roll_forward;
     bool has_broker = false;
     int r = cli_cluster_await(run->args, false, run->client.deadline_ms, &c);
     if (r == CLI_FAILED)
@@ -22,7 +21,7 @@ static int check_cluster(const struct cli_backup_run *run)
                   "--help",
                   run->what);
     if (r == CLI_OK)
-        r = cli_need_level(&c, run->what, moves_ends ? KC_LEVEL_RESTORE_ENDS : KC_LEVEL_BACKUPS);
+        r = cli_need_member(&c, run->what);
     for (size_t i = 0; i < c.nodes_count; i++)
         has_broker |= cli_node_serves(&c.nodes[i]) && !c.nodes[i].controller_only;
     if (r == CLI_OK && has_broker && !cli_has_bucket(&c)) {

@@ -144,13 +144,8 @@ void cli_stuck_print_unknown(FILE *out, struct cli_ages ages)
 {
     if (ages.unknown == 0 || ages.unsupported)
         return;
-    cli_print(out, "It is not known whether %zu partition%s with lag %s stuck, because ",
+    cli_print(out,
+              "It is not known whether %zu partition%s with lag %s stuck, because a leader could "
+              "not read the records in time.\n",
               ages.unknown, CLI_PLURAL(ages.unknown), ages.unknown == 1 ? "is" : "are");
-    if (ages.old_node >= 0)
-        cli_print(out, "node %d runs a release before 0.8.0.\n", ages.old_node);
-    else if (ages.unfinalized)
-        cli_print(out,
-                  "share groups need kvorum.version 13 for that. Run: kvorum feature upgrade\n");
-    else
-        cli_print(out, "a leader could not read the records in time.\n");
 }

@@ -1,8 +1,6 @@
 /* kvorum mirror pause, resume, recopy and rm: one request each. */
 #include "broker/cli/cmd/mirror/mirror.h"
 
-#include "broker/admin/report/levels.h"
-
 int cli_mirror_report(const struct cli_mirror_run *run, const char *status, const char *sentence)
 {
     if (run->args->json)
@@ -47,9 +45,7 @@ static int send_resume(struct cli_mirror_run *run, Kvorum__MirrorRequest *reques
     request->action_case = KVORUM__MIRROR_REQUEST__ACTION_RESUME;
     request->resume = true;
     request->has_skip_deleted = request->skip_deleted = run->args->mirror.skip_deleted;
-    int r = request->skip_deleted ? cli_need_level(&run->cluster, run->what, KC_LEVEL_MIRROR_SKIPS)
-                                  : CLI_OK;
-    return r == CLI_OK && !run->args->dry_run ? cli_mirror_change(run, request) : r;
+    return run->args->dry_run ? CLI_OK : cli_mirror_change(run, request);
 }
 
 static int resume(struct cli_mirror_run *run)

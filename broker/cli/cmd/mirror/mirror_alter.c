@@ -1,6 +1,5 @@
 /* kvorum mirror alter, and the options that it shares with create. */
 #include "broker/cli/cmd/mirror/mirror.h"
-#include "broker/admin/report/levels.h"
 #include "broker/admin/util/util.h"
 
 static bool parse_start(const char *text, int64_t *ret_ms)
@@ -31,10 +30,6 @@ int cli_mirror_read_settings(struct cli_mirror_run *run, Kvorum__MirrorSettings 
         cli_error("--deletions must be halt or follow");
         return CLI_USAGE;
     }
-    /* An older controller would ignore them. */
-    if (o->exclude_topics != NULL || o->exclude_groups != NULL || ret->start_ms != 0 ||
-        ret->follows_deletions)
-        return cli_need_level(&run->cluster, run->what, KC_LEVEL_MIRROR_OPTIONS);
     return CLI_OK;
 }
 
@@ -113,8 +108,6 @@ static int alter(struct cli_mirror_run *run)
     request.action_case = KVORUM__MIRROR_REQUEST__ACTION_ALTER;
     request.alter = &change;
     int r = cli_mirror_read_settings(run, &settings);
-    if (r == CLI_OK && change.settings != NULL)
-        r = cli_need_level(&run->cluster, run->what, KC_LEVEL_MIRROR_OPTIONS);
     if (r == CLI_OK && needs_check(&args->mirror))
         r = check(run, &settings);
     if (r == CLI_OK && args->dry_run)

@@ -1,6 +1,5 @@
 /* Asks the source what only it knows before a promotion: the groups that the promotion affects or
  * hands over, and whether topics have been used there since an earlier promotion. */
-#include "broker/admin/report/levels.h"
 #include "broker/cli/cmd/mirror/mirror.h"
 
 enum { PATIENCE_MS = 60000 };
@@ -52,19 +51,18 @@ static void ask(struct cli_mirror_run *run, struct cli_mirror_plan *ret)
         }
         ret->error = got == NULL            ? cli_result_text(result)
                      : got->message != NULL ? cli_mirror_text(run, kw_str_of(got->message))
-                                            : "a broker is older than 0.10.0";
+                                            : "the response is incomplete";
     }
 }
 
 int cli_mirror_plan_read(struct cli_mirror_run *run, struct cli_mirror_plan *ret)
 {
     bool has_groups = run->args->mirror.group_pattern != NULL;
-    int r = has_groups ? cli_need_level(&run->cluster, run->what, KC_LEVEL_GROUP_HANDOVER) : CLI_OK;
     *ret = (struct cli_mirror_plan){0};
-    if (r == CLI_OK && needs_source(run))
+    if (needs_source(run))
         ask(run, ret);
-    if (r != CLI_OK || !has_groups)
-        return r;
+    if (!has_groups)
+        return CLI_OK;
     if (ret->found == NULL) {
         cli_error("%s: the source's groups cannot be listed: %s", run->what, ret->error);
         return CLI_FAILED;

@@ -74,7 +74,7 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
     if (r == CLI_OK)
         r = load(&run);
     if (r == CLI_OK)
-        r = cli_need_level(&run.cluster, what, KC_LEVEL_MIRRORS);
+        r = cli_need_member(&run.cluster, what);
     if (r == CLI_OK && must_exist && run.mirror == NULL)
         r = refuse_name(&run);
     if (r == CLI_OK)

@@ -414,8 +414,6 @@ static void take_inventory(struct verification *v, const Kvorum__MirrorInventory
     v->found = got;
     if (got->promoted != NULL)
         v->promoted = got->promoted;
-    else
-        leave_out(v, NULL, "the ends of promoted topics, because a broker is older than 0.10.0");
     (void)json_array_clear(v->skipped); /* drops the topics that the previous poll skipped */
     for (size_t i = 0; i < got->n_topics; i++)
         (void)json_array_append_new(
@@ -430,10 +428,7 @@ static void take_inventory(struct verification *v, const Kvorum__MirrorInventory
         leave_out_dropped(v, got->groups[i]);
     add_unnamed(v, v->skipped, got->topics_count);
     add_unnamed(v, v->groups, got->groups_count);
-    if (got->has_compared_groups)
-        v->compared_groups = got->compared_groups;
-    else
-        leave_out(v, NULL, "group offsets, which needs kvorum.version 9");
+    v->compared_groups = got->compared_groups;
 }
 
 static void compare_inventory(struct verification *v)
@@ -457,15 +452,10 @@ static void compare_inventory(struct verification *v)
         (void)cli_client_call(&run->client, &run->arena, &r, 1);
         run->client.deadline_ms = deadline_ms;
         const Kvorum__MirrorSourceResponse *got = r.response;
-        if (got != NULL && got->error == KW_NONE && got->inventory != NULL) {
+        if (got != NULL && got->error == KW_NONE && got->inventory != NULL)
             take_inventory(v, got->inventory);
-        } else if (got != NULL && got->error == KW_INVALID_REQUEST) {
-            v->inventory = (struct partition){.outcome = EQUAL};
-            leave_out(v, NULL,
-                      "group offsets and new topics, because a broker is older than 0.6.0");
-        } else {
+        else
             take_error(v, &v->inventory, &r);
-        }
     } while (v->inventory.outcome == PENDING && cli_client_pause(&run->client));
 }
 

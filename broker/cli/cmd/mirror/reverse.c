@@ -244,7 +244,7 @@ static int finish(struct cli_reversal *r, json_t *rows)
 
 static int read_cluster_id(struct cli_mirror_run *side, const char **ret)
 {
-    int code = cli_need_level(&side->cluster, side->what, KC_LEVEL_REVERSAL);
+    int code = cli_need_member(&side->cluster, side->what);
     cli_client_renew(&side->client);
     if (code == CLI_OK)
         code = cli_refresh_for(&side->client, side->what, NULL, 0);

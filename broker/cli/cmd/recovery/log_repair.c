@@ -197,8 +197,7 @@ static void add_replica(struct command *c, int32_t node_id)
 static int report_refusal(const struct command *c, const Kvorum__LogRepairResponse *refusal)
 {
     if (refusal == NULL) {
-        cli_error(
-            "no broker responded. This command needs kvorum.version 6; see: kvorum feature ls");
+        cli_error("no broker responded. See: kvorum status");
         return CLI_FAILED;
     }
     if (refusal->error == KW_UNKNOWN_TOPIC_OR_PARTITION) {

@@ -157,12 +157,6 @@ static size_t remove_some(struct strays *s, size_t first)
     return request.n_remove;
 }
 
-/* Older releases have only one, and do not name it for each log. */
-static const char *directory_of(const struct stray *item)
-{
-    return item->log->log_dir != NULL ? item->log->log_dir : item->node->status->log_dir;
-}
-
 static void print_list(const struct strays *s, bool removing)
 {
     const struct cli_column columns[] = {{">NODE", "node_id"},
@@ -175,7 +169,7 @@ static void print_list(const struct strays *s, bool removing)
     for (size_t i = 0; i < s->count; i++) {
         const struct stray *item = &s->items[i];
         json_t *o = cli_row_add(list, "{s:i, s:o, s:o, s:I}", "node_id", item->node->id, "log_dir",
-                                cli_text_json(directory_of(item)), "name",
+                                cli_text_json(item->log->log_dir), "name",
                                 cli_text_json(item->log->name), "size_bytes",
                                 (json_int_t)item->log->size_bytes);
         if (removing)

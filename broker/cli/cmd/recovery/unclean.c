@@ -3,8 +3,8 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "broker/admin/report/cluster.h"
 #include "broker/cli/cmd/recovery/unclean_private.h"
-#include "broker/admin/report/levels.h"
 
 enum {
     ITEMS_MAX = 2000,   /* per request */
@@ -44,7 +44,7 @@ int cli_unclean_has_plans(struct cli_client *c, struct kb_arena *arena)
     const Kvorum__StatusResponse *status = choose_broker(&e);
     if (status != NULL && status->denied != NULL)
         return -EACCES;
-    return cli_finalized_level(status) >= KC_LEVEL_ELECTION_PLANS;
+    return status != NULL && status->n_features > 0;
 }
 
 /* ---- requests ---- */

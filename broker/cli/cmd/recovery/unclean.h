@@ -3,7 +3,7 @@
 
 #include "broker/admin/report/client_text.h"
 
-/* Unclean elections with a plan, from kvorum.version 6. */
+/* Unclean elections with a plan. */
 
 struct cli_unclean_item {
     const char *topic;
@@ -18,7 +18,7 @@ struct cli_unclean {
     bool confirmed; /* the caller has asked the operator already */
 };
 
-/* 1 if the cluster is at that level, and 0 if it is older or is Apache Kafka. -EACCES if the client
+/* 1 if a broker of Kvorum responds, and otherwise 0, as for Apache Kafka. -EACCES if the client
  * may not describe the cluster. Needs the client's metadata, and prints nothing. */
 int cli_unclean_has_plans(struct cli_client *c, struct kb_arena *arena);
 

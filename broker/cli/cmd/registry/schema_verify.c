@@ -69,13 +69,11 @@ static int verify_settings(struct cli_registry *r, struct report *report)
     Kvorum__RegistryRequest request = KVORUM__REGISTRY_REQUEST__INIT;
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_SURVEY;
     const Kvorum__RegistryResponse *survey = cli_registry_send(r, &request);
-    if (survey == NULL && r->code != KC_REGISTRY_NOT_PERMITTED)
-        return cli_registry_fail(r, "cannot read the settings");
-    for (size_t i = 0; survey != NULL && i < survey->n_problems; i++)
-        add(report, survey->problems[i]->subject, NULL, survey->problems[i]->text);
     if (survey == NULL)
-        add(report, NULL, NULL, "The settings were not checked, because the broker runs 0.6.0");
-    else if (survey->more)
+        return cli_registry_fail(r, "cannot read the settings");
+    for (size_t i = 0; i < survey->n_problems; i++)
+        add(report, survey->problems[i]->subject, NULL, survey->problems[i]->text);
+    if (survey->more)
         add(report, NULL, NULL, "There are too many problems with settings to list them all");
     return CLI_OK;
 }

@@ -16,8 +16,8 @@ const RETRIES_MAX = 15;
 export const soughtBy = ({ text, match }) =>
   (match === "hex" || match === "field" ? undefined : new RegExp(text.replace(/[\\^$.*+?()[\]{}|]/g, "\\$&"), match === "ignore-case" ? "gi" : "g"));
 
-/** A node of an earlier release reports none. @param {Undecoded} total @param {SearchSlice} slice */
-export const addUndecoded = (total, { undecoded }) => (undecoded ? { count: total.count + undecoded.count, error: total.error ?? undecoded.error } : total);
+/** @param {Undecoded} total @param {SearchSlice} slice */
+export const addUndecoded = (total, { undecoded }) => ({ count: total.count + undecoded.count, error: total.error ?? undecoded.error });
 
 /** @param {Undecoded} undecoded */
 export const undecodedNotice = ({ count, error }) => count > 0 && notice("warn", `${plural(count, "record")} could not be decoded, and may match too: ${error}`);

@@ -3,9 +3,6 @@
 {{- if $v.controllers.separate }}
 {{- $sets = append $sets (dict "role" "controller" "suffix" "-controller" "replicas" $v.voters "resources" (merge (deepCopy $v.controllers.resources) $v.resources) "storage" $v.controllers.storage) }}
 {{- end }}
-{{- /* Nodes before 0.6.0 dial a new pod's old address until their DNS cache expires. If it took over the quorum meanwhile, it would fence them. */}}
-{{- $installedChart := lookup "v1" "Service" .Release.Namespace (include "kvorum.name" .) | dig "metadata" "labels" "helm.sh/chart" "" }}
-{{- $oldNodes := or $v.updates.oldNodes (hasSuffix "-0.5.0" $installedChart) }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -92,17 +89,9 @@ spec:
           labelSelector:
             matchLabels: {{- include "kvorum.selector" $role | nindent 14 }}
         {{- end }}
-      {{- if or $oldNodes $v.initContainers }}
+      {{- with $v.initContainers }}
       initContainers:
-        {{- if $oldNodes }}
-        - name: wait-for-dns
-          {{- include "kvorum.containerBasics" $ | nindent 10 }}
-          command: [sleep, "{{ int $v.updates.startDelaySeconds }}"]
-          resources:
-            requests: {cpu: 10m, memory: 32Mi}
-            limits: {{ include "kvorum.limits" .resources }}
-        {{- end }}
-        {{- with $v.initContainers }}{{ include "kvorum.containers" . | trim | nindent 8 }}{{ end }}
+        {{- include "kvorum.containers" . | trim | nindent 8 }}
       {{- end }}
       containers:
         - name: kvorum
@@ -155,7 +144,7 @@ spec:
           # Updates and drains stop the next pod only when this one is back in its ISRs.
           readinessProbe:
             httpGet: {path: /readyz/in-sync, port: http, scheme: {{ $scheme }}}
-            initialDelaySeconds: {{ $oldNodes | ternary 0 (int $v.updates.startDelaySeconds) }} # and when clients can know its new address
+            initialDelaySeconds: {{ int $v.updates.startDelaySeconds }} # and when clients can know its new address
             periodSeconds: 2
             timeoutSeconds: 5
           lifecycle:

@@ -1,0 +1,49 @@
+#include "broker/admin/report/floor.h"
+
+int32_t cli_finalized_level(const struct kw_api_versions_response *got)
+{
+    for (int32_t i = 0; got != NULL && i < got->finalized_features_count; i++) {
+        if (kw_str_is(got->finalized_features[i].name, "kvorum.version"))
+            return got->finalized_features[i].max_version_level;
+    }
+    return 0;
+}
+
+bool cli_is_kvorum(struct cli_client *c, struct kb_arena *arena)
+{
+    return cli_finalized_level(cli_client_versions(c, arena)) > 0;
+}
+
+static int check(const struct cli_args *args, int32_t level, bool quiet)
+{
+    if (!args->needs_floor || level == 0 || level >= CLI_FLOOR)
+        return CLI_OK;
+    if (!quiet)
+        cli_error(
+            "this command needs kvorum.version %d, but the cluster is at %d. Use the kvorum "
+            "command of the cluster's own release, or upgrade every node to " CLI_FLOOR_RELEASE
+            " and run: kvorum feature upgrade",
+            CLI_FLOOR, level);
+    return CLI_FAILED;
+}
+
+int cli_floor_check_broker(struct cli_client *c)
+{
+    if (!c->args->needs_floor)
+        return CLI_OK;
+    struct kb_arena arena;
+    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    const int32_t level = cli_finalized_level(cli_client_versions(c, &arena));
+    kb_arena_release(&arena);
+    return check(c->args, level, false);
+}
+
+int cli_floor_check_status(const struct cli_args *args, const Kvorum__StatusResponse *s)
+{
+    for (size_t i = 0; i < s->n_features; i++) {
+        if (strcmp(s->features[i]->name, "kvorum.version") == 0)
+            return check(args, s->features[i]->finalized, args->quiet);
+    }
+    /* The first release reports no features. */
+    return check(args, s->cluster_id != NULL && s->denied == NULL ? 1 : 0, args->quiet);
+}
