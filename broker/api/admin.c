@@ -356,9 +356,7 @@ static void fail_update_features(struct node_request *rq, enum kw_error error, c
 {
     struct kw_update_features_response resp;
     kw_update_features_response_init(&resp);
-    /* An old controller is one more node that lacks the level. */
-    resp.error_code = (int16_t)(error == KW_UNSUPPORTED_VERSION ? KW_INVALID_UPDATE_VERSION
-                                                                : error);
+    resp.error_code = (int16_t)error;
     resp.error_message = kw_str_of(text);
     node_request_respond(rq, &resp);
 }

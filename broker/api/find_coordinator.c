@@ -40,16 +40,10 @@ static bool has_authorized_key(const struct find_op *op)
     return false;
 }
 
-static bool needs_upgrade(const struct find_op *op)
-{
-    return op->type == &coord_transactions &&
-           !meta_kvorum_at_least(op->question.node->image, META_KVORUM_V2);
-}
-
 static uint64_t wait_until(struct find_op *op)
 {
     uint64_t until = 0;
-    if (op->type == NULL || needs_upgrade(op))
+    if (op->type == NULL)
         return 0;
     if (!has_authorized_key(op))
         return 0;
@@ -76,13 +70,6 @@ static enum kw_error find_one(struct find_op *op, struct kw_str key,
         ret->error_message = KW_STR(
             "the key type is not supported. Ask for the coordinator of a group or a transaction");
         return KW_INVALID_REQUEST;
-    }
-    if (needs_upgrade(op)) {
-        if (!node_txn_is_disabled(rq->node))
-            return KW_COORDINATOR_NOT_AVAILABLE;
-        ret->error_message = KW_STR(NODE_TXN_DISABLED_TEXT);
-        /* librdkafka, which sends the older versions, retries all but authorization errors. */
-        return asks_many(op) ? KW_INVALID_REQUEST : KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
     }
     enum kw_error denial = check_key(op, key);
     if (denial != KW_NONE)

@@ -5,7 +5,6 @@
 #include "broker/node/request/audit.h"
 #include "broker/node/upkeep/repair.h"
 #include "broker/node/upkeep/repair_command.h"
-#include "coordinator/metadata/features.h"
 #include "proto/cluster/log_repair.h"
 #include "replication/log/format/scan.h"
 
@@ -224,12 +223,6 @@ void api_log_repair(struct node_request *rq)
         return;
     }
     const Kvorum__LogRepairRequest *in = rq->message;
-    if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V6)) {
-        api_private_fail(rq, KW_UNSUPPORTED_VERSION,
-                         "This command needs kvorum.version 6. Upgrade all nodes, then run: "
-                         "kvorum feature upgrade");
-        return;
-    }
     const struct meta_topic *t = api_topic(rq, kw_str_of(in->topic != NULL ? in->topic : ""),
                                            &(struct kb_uuid){0});
     if (t == NULL || in->partition < 0 || (size_t)in->partition >= t->partitions_count ||

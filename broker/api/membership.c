@@ -45,10 +45,6 @@ static struct meta_controller *begin(struct node_request *rq, struct kw_str clus
                             kb_arena_printf(&rq->arena,
                                             "The request is for another cluster. This one is %s.",
                                             n->cluster_id));
-    else if (!meta_kvorum_at_least(n->image, META_KVORUM_V3))
-        api_membership_fail(rq, KW_UNSUPPORTED_VERSION,
-                            "Membership changes need kvorum.version 3. Upgrade all nodes, then "
-                            "run: kvorum feature upgrade");
     else
         return c;
     return NULL;

@@ -13,7 +13,6 @@
 #include "coordinator/metadata/config/settings.h"
 #include "coordinator/metadata/deletion.h"
 #include "coordinator/metadata/disks/directory.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/remote.h"
 #include "coordinator/metadata/retention_pause.h"
@@ -41,12 +40,10 @@ static uint64_t retention_in_effect(const struct node *n)
     return (uint64_t)meta_broker_config_long(n->image, node_id, key, ms);
 }
 
-struct meta_trash_period api_trash_period(struct node *n, const struct meta_image *image)
+struct meta_trash_period api_trash_period(struct node *n)
 {
     struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
     uint64_t ms = retention_in_effect(n);
-    if (!meta_kvorum_at_least(image, META_KVORUM_V6))
-        ms = 0;
     if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
         p.expires_ms = INT64_MAX;
     return p;
@@ -188,7 +185,7 @@ static Kvorum__TrashTopic *describe_topic(struct node_request *rq, const struct 
 static void list_trash(struct node_request *rq, const Kvorum__TrashList *req)
 {
     struct node *n = rq->node;
-    struct meta_trash_period period = api_trash_period(n, n->image);
+    struct meta_trash_period period = api_trash_period(n);
     size_t count = req->only_live ? 0 : meta_trash_count(n->image);
     Kvorum__TrashResponse resp = KVORUM__TRASH_RESPONSE__INIT;
     resp.topics = kb_arena_calloc(&rq->arena, count, sizeof(void *));

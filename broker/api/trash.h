@@ -9,7 +9,7 @@
 void api_trash(struct node_request *rq);
 bool api_trash_locally(struct node_request *rq);
 
-/* For a topic that is deleted now, by this node's settings and this image. */
-struct meta_trash_period api_trash_period(struct node *n, const struct meta_image *image);
+/* For a topic that is deleted now, by this node's settings. */
+struct meta_trash_period api_trash_period(struct node *n);
 
 #endif

@@ -455,19 +455,19 @@ void node_directories_tick(struct node *n, uint64_t now_ms)
     }
     /* The release that wrote these directories must still open them while the level is its own. */
     const int16_t stored = meta_kvorum_stored(n->image);
-    bool has_level = n->dirs_count == 1 || stored >= META_KVORUM_V8;
+    bool has_level = n->dirs_count == 1 || stored >= META_STORED_V8;
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         if (d->state != NODE_DIR_ONLINE)
             continue;
         if (stored >= META_KVORUM_V14)
             log_dir_raise_version(d->store, LOG_DIR_V5);
-        else if (stored >= META_KVORUM_V13)
+        else if (stored >= META_STORED_V13)
             log_dir_raise_version(d->store, LOG_DIR_V4);
-        else if (stored >= META_KVORUM_V12)
+        else if (stored >= META_STORED_V12)
             log_dir_raise_version(d->store, LOG_DIR_V3);
-        else if (stored >= META_KVORUM_V2)
+        else if (stored >= META_STORED_V2)
             log_dir_raise_version(d->store, LOG_DIR_V2);
-        if (stored >= META_KVORUM_V9)
+        if (stored >= META_STORED_V9)
             log_dir_enable_copies(d->store);
         (void)log_dir_due(d->store, now_ms);
         log_dir_space_tick(d->store, now_ms);

@@ -19,8 +19,6 @@ struct node *node_new(struct kb_env *env, const struct node_config *config);
  * with a sentence for people when the node cannot start (port taken, directory of another cluster,
  * …). */
 typedef void node_started_fn(void *arg, int result, const char *reason);
-/* A node with several directories may find later that its cluster is below kvorum.version 8. It
- * then stops by itself, and calls kb_env_exit with status 2. */
 void node_start(struct node *n, node_started_fn *started, void *arg);
 /* Controlled stop: move leaders away (bounded by timeout_ms), close all, write the clean marker;
  * then done. */

@@ -99,21 +99,18 @@ static const struct node_message_type message_types[] = {
                                                        ALTER_PARTITION_RESPONSE)},
     [BODY(ELECTION_REQUEST)] = {CONTROLLER_CALL(ElectionRequest, ELECTION_RESPONSE)},
     [BODY(PRODUCER_IDS_REQUEST)] = {CONTROLLER_CALL(ProducerIdsRequest, PRODUCER_IDS_RESPONSE)},
-    [BODY(MIRROR_UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, MIRROR_UPDATE_RESPONSE),
-                                     .level = META_KVORUM_V7},
-    [BODY(UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, UPDATE_RESPONSE),
-                              .level = META_KVORUM_V8},
+    [BODY(MIRROR_UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, MIRROR_UPDATE_RESPONSE)},
+    [BODY(UPDATE_REQUEST)] = {CONTROLLER_CALL(UpdateRequest, UPDATE_RESPONSE)},
     [BODY(FORWARD_REQUEST)] = {CALL(on_forward, FORWARD_RESPONSE)},
     [BODY(LOG_INFO_REQUEST)] = {CALL(node_log_info_serve, LOG_INFO_RESPONSE)},
-    [BODY(HANDOVER_REQUEST)] = {CALL(node_handover_serve, HANDOVER_RESPONSE),
-                                .level = META_KVORUM_V12},
+    [BODY(HANDOVER_REQUEST)] = {CALL(node_handover_serve, HANDOVER_RESPONSE)},
 
     /* Only replication may use all requests of a data link. */
-    NODE_DATA_CALL(FETCH_REQUEST, node_replicate_fetch, FETCH_RESPONSE, 1, 0),
-    NODE_DATA_CALL(TXN_VERIFY_REQUEST, node_txn_serve, TXN_RESPONSE, 2, META_KVORUM_V2),
-    NODE_DATA_CALL(TXN_MARKERS_REQUEST, node_txn_serve, TXN_RESPONSE, 2, META_KVORUM_V2),
-    NODE_DATA_CALL(SHARE_REQUEST, node_share_serve, SHARE_RESPONSE, 4, 0),
-    NODE_DATA_CALL(READ_RANGE_REQUEST, node_repair_serve, READ_RANGE_RESPONSE, 2, META_KVORUM_V6),
+    NODE_DATA_CALL(FETCH_REQUEST, node_replicate_fetch, FETCH_RESPONSE, 1),
+    NODE_DATA_CALL(TXN_VERIFY_REQUEST, node_txn_serve, TXN_RESPONSE, 2),
+    NODE_DATA_CALL(TXN_MARKERS_REQUEST, node_txn_serve, TXN_RESPONSE, 2),
+    NODE_DATA_CALL(SHARE_REQUEST, node_share_serve, SHARE_RESPONSE, 4),
+    NODE_DATA_CALL(READ_RANGE_REQUEST, node_repair_serve, READ_RANGE_RESPONSE, 2),
 };
 
 static struct node_quorum_summary quorum_summary(const struct node *n)

@@ -4,7 +4,6 @@
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/query.h"
 #include "coordinator/metadata/trash.h"
-#include "proto/cluster/levels.h"
 #include "proto/kafka/codec.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
@@ -132,12 +131,6 @@ void meta_emit_new_partition(struct meta_controller *c, struct meta_placer *plac
 
 /* A topic config by name; NULL for a name or value that is none. *value becomes the one to keep. */
 struct meta_verdict meta_check_config(struct kb_arena *arena, const char *name, const char **value);
-/* Refuse a change that needs a higher kvorum.version: this one, or that of a new topic's configs,
- * which have passed meta_check_config. */
-struct meta_verdict meta_need_level(const struct meta_image *image, struct kb_arena *arena,
-                                    int16_t level);
-struct meta_verdict meta_check_topic_level(const struct meta_image *image, struct kb_arena *arena,
-                                           const struct meta_configs *configs);
 void meta_emit_config(struct meta_result *result, int32_t type, const char *resource,
                       const char *name, const char *value);
 bool meta_configs_differ(const struct meta_configs *a, const struct meta_configs *b,

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "coordinator/metadata/controller_private.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
@@ -255,7 +254,7 @@ bool meta_change_emit(struct meta_change *ch, struct meta_plan *plan)
     next.last_known_elr_count = ids_ordered(p, ch->known, ch->known_count, known);
     next.leader = ch->leader;
     next.leader_broker_epoch = leader_broker_epoch(ch, plan);
-    if (next.leader < 0 && meta_kvorum_at_least(plan->c->image, META_KVORUM_V5))
+    if (next.leader < 0)
         next.last_leader = meta_last_leader_of(plan->c->image, p);
     next.unsynced = ch->unsynced;
     next.last_known_lost = ch->known_lost;

@@ -44,7 +44,7 @@ void meta_deleted_topic_add(struct meta_image *image, const struct meta_topic *t
 {
     struct meta_deleted_topics *d = &image->deleted;
     /* Snapshots of the first release lack the list, so images would differ from node to node. */
-    if (meta_kvorum_stored(image) < META_KVORUM_V2)
+    if (meta_kvorum_stored(image) < META_STORED_V2)
         return;
     int32_t next = meta_first_leader_epoch(image, topic->name);
     for (size_t i = 0; i < topic->partitions_count; i++) {

@@ -4,7 +4,6 @@
 
 #include "coordinator/metadata/controller_private.h"
 #include "coordinator/metadata/disks/directory.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
@@ -260,11 +259,9 @@ void meta_controller_record_defaults(struct meta_controller *c, meta_file_fn *fi
 {
     const struct meta_image *image = c->image;
     const struct meta_deletion *old = image->deletion;
-    if (!meta_kvorum_at_least(image, META_KVORUM_V11))
-        return;
     struct meta_deletion *next = gather_files(image, file_of, arg);
-    next->own_file_only = meta_kvorum_at_least(image, META_KVORUM_V12);
-    bool converts = next->own_file_only && !meta_own_file_suffices(image);
+    next->own_file_only = true;
+    bool converts = !meta_own_file_suffices(image);
     bool ready = true;
     bool shortened = false;
     for (enum meta_deletion_key key = 0; key < META_DELETION_KEYS; key++) {
@@ -280,8 +277,7 @@ void meta_controller_record_defaults(struct meta_controller *c, meta_file_fn *fi
         next->cluster.values[key] = value;
         shortened |= value < recorded;
         for (struct meta_deletion_file *f = next->files; f < next->files + next->files_count; f++) {
-            if (!next->own_file_only || f->defaults.values[key] >= value ||
-                KB_MUTANT("defaults-forget-edit"))
+            if (f->defaults.values[key] >= value || KB_MUTANT("defaults-forget-edit"))
                 f->edited &= ~(1U << key);
         }
     }
@@ -299,8 +295,7 @@ void meta_controller_confirm_time(struct meta_controller *c, int64_t wall_ms,
     const struct meta_image *image = c->image;
     KB_ASSERT(wall_ms > 0);
     /* With more voters, a broker whose metadata is current hears a majority of their clocks. */
-    if (!meta_kvorum_at_least(image, META_KVORUM_V11) || image->voters_count != 1 ||
-        image->brokers_count < 2)
+    if (image->voters_count != 1 || image->brokers_count < 2)
         return;
     const struct meta_broker *voter = meta_image_broker(image, image->voters[0].id);
     if (voter != NULL && !voter->controller_only)

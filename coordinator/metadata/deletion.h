@@ -1,8 +1,8 @@
 #ifndef META_DELETION_H
 #define META_DELETION_H
 
-/* What a broker must know to delete on its own, from kvorum.version 11: the cluster's deletion
- * defaults, those in each node's properties file, and a confirmed time (rules 19.5 to 19.8). */
+/* What a broker must know to delete on its own: the cluster's deletion defaults, those in each
+ * node's properties file, and a confirmed time (rules 19.5 to 19.8). */
 
 #include "coordinator/metadata/controller.h"
 

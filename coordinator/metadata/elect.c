@@ -1,11 +1,10 @@
 /* Election (rules 4.5-4.7). From the ISR; if it is empty, from the ELR, whole logs at once, cut
  * ones after waiting for the others; a weak topic that lost all its members uncleanly from the last
- * known ones; nobody else, unless an unclean election is enabled or requested. From
- * kvorum.version 6, every unclean election waits for a survey of the live replicas (4.13). A lone
- * candidate that has crashed briefly waits for a second one, whose log may be longer. */
+ * known ones; nobody else, unless an unclean election is enabled or requested. Every unclean
+ * election waits for a survey of the live replicas (4.13). A lone candidate that has crashed
+ * briefly waits for a second one, whose log may be longer. */
 #include <strings.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/survey_private.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/assert.h"
@@ -260,10 +259,7 @@ static int32_t from_survey(const struct meta_plan *plan, const struct meta_surve
 int32_t meta_elect_best(const struct meta_plan *plan, const struct meta_survey *survey,
                         const struct meta_partition *p)
 {
-    int32_t original = from_anywhere(p, plan, false);
-    if (meta_kvorum_at_least(plan->c->image, META_KVORUM_V6))
-        return from_survey(plan, survey, p, original < 0);
-    return original >= 0 ? original : from_anywhere(p, plan, true);
+    return from_survey(plan, survey, p, from_anywhere(p, plan, false) < 0);
 }
 
 /* ---- elections that nobody requests ---- */
@@ -344,7 +340,7 @@ void meta_elect(struct meta_change *ch, struct meta_plan *plan)
     const char *why = unclean_reason(ch, plan, &id);
     if (why == NULL)
         return;
-    if (meta_kvorum_at_least(plan->c->image, META_KVORUM_V6) && !KB_MUTANT("unclean-asks-nobody"))
+    if (!KB_MUTANT("unclean-asks-nobody"))
         meta_survey_add(plan->c->survey, ch->old);
     else
         meta_elect_install(ch, plan, id, why);

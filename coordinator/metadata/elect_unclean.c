@@ -1,5 +1,4 @@
 /* Unclean elections on request, and Kvorum's own request that shows their plan first. */
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/survey_private.h"
 #include "proto/base/err.h"
 #include "proto/base/map.h"
@@ -46,8 +45,7 @@ static struct meta_verdict choose(const struct meta_plan *plan, const struct met
     if (!has_live_replica(plan, p))
         return meta_refuse(arena, KW_ELIGIBLE_LEADERS_NOT_AVAILABLE,
                            "none of its replicas is running");
-    if (meta_kvorum_at_least(plan->c->image, META_KVORUM_V6) &&
-        (p->leader >= 0 || !meta_survey_has_waited(survey, p, plan->now_ms)))
+    if (p->leader >= 0 || !meta_survey_has_waited(survey, p, plan->now_ms))
         return meta_refuse(arena, KW_ELIGIBLE_LEADERS_NOT_AVAILABLE,
                            "it lost its leader during this request. Try again");
     if (node_id >= 0) {
@@ -233,11 +231,6 @@ int meta_controller_elect(struct meta_controller *c, uint64_t now_ms,
                            .dry_run = req->dry_run};
     kvorum__elect_response__init(ret);
     ret->has_error = true;
-    if (!meta_kvorum_at_least(c->image, KC_LEVEL_ELECTION_PLANS)) {
-        ret->error = KW_UNSUPPORTED_VERSION;
-        ret->message = kc_str("this needs kvorum.version 6. Run: kvorum feature upgrade");
-        return 0;
-    }
     if (req->n_items > META_ELECT_ITEMS_MAX) {
         ret->error = KW_POLICY_VIOLATION;
         ret->message = kc_str("the request names too many partitions; send several");

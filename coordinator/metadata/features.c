@@ -9,11 +9,11 @@
 #include "proto/cluster/unpack.h"
 
 const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT] = {
-    [META_FEATURE_KVORUM] = {"kvorum.version", META_KVORUM_V1, META_KVORUM_LATEST, META_KVORUM_V1},
-    [META_FEATURE_TRANSACTION] = {"transaction.version", 0, 2, META_KVORUM_V2},
-    [META_FEATURE_GROUP] = {"group.version", 0, 1, META_KVORUM_V3},
-    [META_FEATURE_SHARE] = {"share.version", 0, 2, META_KVORUM_V3},
-    [META_FEATURE_STREAMS] = {"streams.version", 0, 1, META_KVORUM_V8},
+    [META_FEATURE_KVORUM] = {"kvorum.version", META_KVORUM_FIRST, META_KVORUM_LATEST},
+    [META_FEATURE_TRANSACTION] = {"transaction.version", 0, 2},
+    [META_FEATURE_GROUP] = {"group.version", 0, 1},
+    [META_FEATURE_SHARE] = {"share.version", 0, 2},
+    [META_FEATURE_STREAMS] = {"streams.version", 0, 1},
 };
 
 const struct meta_fixed_feature meta_fixed_features[META_FIXED_FEATURE_COUNT] = {

@@ -23,20 +23,9 @@ enum meta_feature_id {
     META_FEATURE_COUNT,
 };
 
-enum meta_kvorum_version {
-    META_KVORUM_V1 = 1, /* the first release, which neither announces nor records a level */
-    META_KVORUM_V2 = 2,
-    META_KVORUM_V3 = 3,
-    META_KVORUM_V4 = 4,
-    META_KVORUM_V5 = 5,
-    META_KVORUM_V6 = 6,
-    META_KVORUM_V7 = 7,
-    META_KVORUM_V8 = 8,
-    META_KVORUM_V9 = 9,
-    META_KVORUM_V10 = 10,
-    META_KVORUM_V11 = 11,
-    META_KVORUM_V12 = 12,
-    META_KVORUM_V13 = 13,
+/* Gates name only levels above the floor (floor.h). */
+enum meta_kvorum_version : int16_t {
+    META_KVORUM_FIRST = 1, /* the first release, which neither announces nor records a level */
     META_KVORUM_V14 = 14,
     META_KVORUM_LATEST = META_KVORUM_V14,
 };
@@ -45,8 +34,7 @@ struct meta_feature_info {
     const char *name;
     /* The lowest level. It also stands for a node or cluster that does not mention the feature. */
     int16_t level_min;
-    int16_t level_max;  /* the highest level of this build */
-    int16_t kvorum_min; /* the kvorum.version that any level above level_min needs */
+    int16_t level_max; /* the highest level of this build */
 };
 extern const struct meta_feature_info meta_feature_table[META_FEATURE_COUNT];
 
@@ -57,7 +45,7 @@ int16_t meta_feature_finalized(const struct meta_image *image, enum meta_feature
 static inline bool meta_kvorum_at_least(const struct meta_image *image,
                                         enum meta_kvorum_version level)
 {
-    return meta_feature_finalized(image, META_FEATURE_KVORUM) >= (int16_t)level;
+    return meta_feature_finalized(image, META_FEATURE_KVORUM) >= level;
 }
 
 /* Features of Kafka that have one level in Kvorum. Brokers report them because programs infer

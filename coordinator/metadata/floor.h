@@ -11,8 +11,18 @@
 
 #include "coordinator/metadata/features.h"
 
-constexpr int16_t META_KVORUM_FLOOR = META_KVORUM_V13;
+constexpr int16_t META_KVORUM_FLOOR = 13;
 static_assert(META_KVORUM_FLOOR < META_KVORUM_LATEST, "a release adds a level to its floor");
+
+/* The levels up to the floor that changed what is stored. Compare them only with a stored level. */
+enum : int16_t {
+    META_STORED_V2 = 2,
+    META_STORED_V8 = 8,
+    META_STORED_V9 = 9,
+    META_STORED_V10 = 10,
+    META_STORED_V12 = 12,
+    META_STORED_V13 = 13,
+};
 
 /* 1 if no level is recorded. Only for code that can run before the level has risen:
  * - replay and snapshots, which must give the image that the old release had, and

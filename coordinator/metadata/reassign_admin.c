@@ -2,7 +2,6 @@
 #include "coordinator/metadata/reassign.h"
 
 #include "coordinator/metadata/config/dynamic_config.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/reassign_private.h"
 #include "proto/base/err.h"
 #include "proto/base/map.h"
@@ -111,12 +110,6 @@ int meta_controller_reassign(struct meta_controller *c, uint64_t now_ms,
 {
     *ret = (struct kw_alter_partition_reassignments_response){
         .allow_replication_factor_change = req->allow_replication_factor_change};
-    if (!meta_kvorum_at_least(c->image, KC_LEVEL_REASSIGNMENT)) {
-        ret->error_code = KW_UNSUPPORTED_VERSION;
-        ret->error_message = kw_str_of("Reassignment needs kvorum.version 3. Upgrade every node, "
-                                       "then run: kvorum feature upgrade");
-        return 0;
-    }
     struct request r = {.plan = meta_plan_make(c, now_ms, result),
                         .arena = arena,
                         .factor_may_change = req->allow_replication_factor_change,

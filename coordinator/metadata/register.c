@@ -412,7 +412,7 @@ static int16_t check(struct meta_controller *c, uint64_t now_ms,
         return KW_INVALID_REGISTRATION;
     }
     int16_t error = KW_NONE;
-    *ret_message = meta_arrivals_check(c->image, req, &error);
+    *ret_message = meta_arrivals_check(req, &error);
     if (*ret_message != NULL)
         return error;
     if (req->controller_only && has_replicas(c->image, req->broker_id)) {

@@ -2,7 +2,6 @@
 #include <string.h>
 #include <uthash.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/survey_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
@@ -115,7 +114,6 @@ bool meta_survey_is_empty(const struct meta_survey *s)
 
 void meta_survey_add(struct meta_survey *s, const struct meta_partition *p)
 {
-    KB_ASSERT(meta_kvorum_at_least(s->c->image, META_KVORUM_V6));
     if (entry_find(s, &p->topic->id, p->index) != NULL)
         return;
     struct entry *e = kb_new(struct entry);
@@ -126,7 +124,7 @@ void meta_survey_add(struct meta_survey *s, const struct meta_partition *p)
 void meta_survey_add_leaderless(struct meta_survey **s, const struct meta_controller *c,
                                 const struct meta_partition *p)
 {
-    if (p == NULL || p->leader >= 0 || !meta_kvorum_at_least(c->image, META_KVORUM_V6))
+    if (p == NULL || p->leader >= 0)
         return;
     if (*s == NULL)
         *s = meta_survey_new(c);

@@ -27,7 +27,7 @@ struct meta_survey_key {
 bool meta_partition_awaits_request(const struct meta_partition *p);
 
 /* The survey that a request needs. The caller owns it. NULL if there is nothing to ask: the
- * election is not unclean, all its partitions have leaders, or kvorum.version is below 6. */
+ * election is not unclean, or all its partitions have leaders. */
 struct meta_survey *meta_survey_for_elect_leaders(const struct meta_controller *c, int16_t version,
                                                   const struct kw_elect_leaders_request *req);
 struct meta_survey *meta_survey_for_elect(const struct meta_controller *c,

@@ -26,7 +26,7 @@ struct meta_log_info {
 struct meta_survey *meta_survey_new(const struct meta_controller *c);
 /* Does nothing if the partition is part of the survey already. */
 void meta_survey_add(struct meta_survey *s, const struct meta_partition *p);
-/* Add p if it has no leader and kvorum.version allows it. Creates *s when it is first needed. */
+/* Add p if it has no leader. Creates *s when it is first needed. */
 void meta_survey_add_leaderless(struct meta_survey **s, const struct meta_controller *c,
                                 const struct meta_partition *p);
 /* Visit the partitions that still have no leader. The others leave the survey, as do those for
@@ -45,8 +45,7 @@ const struct meta_log_info *meta_survey_info(const struct meta_survey *s,
 
 /* Elect one of ISR or ELR, if the partition has no live leader and rule 4.5 allows it. */
 void meta_elect_cleanly(struct meta_change *ch, struct meta_plan *plan);
-/* The winner of an unclean election on request, or -1. Below kvorum.version 6 it goes by the
- * registration reports, and survey is NULL. */
+/* The winner of an unclean election on request, or -1. */
 int32_t meta_elect_best(const struct meta_plan *plan, const struct meta_survey *survey,
                         const struct meta_partition *p);
 /* Make this live replica the leader and only ISR member. why is for the log. */

@@ -14,71 +14,70 @@ static const char CLEANUP[] = "compact|delete";
 static const char COMPRESSION[] = "uncompressed|zstd|lz4|snappy|gzip|producer";
 static const char TIMESTAMP[] = "CreateTime|LogAppendTime";
 
-#define LONG_KEY(level_, name_, default_, low_, broker_, doc_)                                     \
+#define LONG_KEY(name_, default_, low_, broker_, doc_)                                             \
     {                                                                                              \
         .info = {.name = (name_),                                                                  \
                  .type = META_TYPE_LONG,                                                           \
                  .default_value = (default_),                                                      \
                  .broker_name = (broker_),                                                         \
                  .doc = (doc_)},                                                                   \
-        .level = (level_), .min = (low_), .max = INT64_MAX                                         \
+        .min = (low_), .max = INT64_MAX                                                            \
     }
-#define INT_KEY(level_, name_, default_, low_, high_, broker_, doc_)                               \
+#define INT_KEY(name_, default_, low_, high_, broker_, doc_)                                       \
     {                                                                                              \
         .info = {.name = (name_),                                                                  \
                  .type = META_TYPE_INT,                                                            \
                  .default_value = (default_),                                                      \
                  .broker_name = (broker_),                                                         \
                  .doc = (doc_)},                                                                   \
-        .level = (level_), .min = (low_), .max = (high_)                                           \
+        .min = (low_), .max = (high_)                                                              \
     }
-#define BOOL_KEY(level_, name_, broker_, doc_)                                                     \
+#define BOOL_KEY(name_, broker_, doc_)                                                             \
     {                                                                                              \
-        .info = {.name = (name_),                                                                  \
-                 .type = META_TYPE_BOOLEAN,                                                        \
-                 .default_value = "false",                                                         \
-                 .broker_name = (broker_),                                                         \
-                 .doc = (doc_)},                                                                   \
-        .level = (level_)                                                                          \
+        .info = {                                                                                  \
+            .name = (name_),                                                                       \
+            .type = META_TYPE_BOOLEAN,                                                             \
+            .default_value = "false",                                                              \
+            .broker_name = (broker_),                                                              \
+            .doc = (doc_)                                                                          \
+        }                                                                                          \
     }
-#define WORD_KEY(level_, name_, type_, default_, words_, broker_, doc_)                            \
+#define WORD_KEY(name_, type_, default_, words_, broker_, doc_)                                    \
     {                                                                                              \
         .info = {.name = (name_),                                                                  \
                  .type = (type_),                                                                  \
                  .default_value = (default_),                                                      \
                  .broker_name = (broker_),                                                         \
                  .doc = (doc_)},                                                                   \
-        .level = (level_), .choices = (words_)                                                     \
+        .choices = (words_)                                                                        \
     }
 #define FOREVER "9223372036854775807"
 
 static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
     [META_CLEANUP_POLICY] = WORD_KEY(
-        META_KVORUM_V1, "cleanup.policy", META_TYPE_LIST, "delete", CLEANUP, "log.cleanup.policy",
+        "cleanup.policy", META_TYPE_LIST, "delete", CLEANUP, "log.cleanup.policy",
         "What happens to old records: delete them by age and size, compact to the last value per "
         "key, or both. Empty keeps everything."),
     [META_COMPRESSION_GZIP_LEVEL] =
-        INT_KEY(META_KVORUM_V1, "compression.gzip.level", "-1", -1, 9, "compression.gzip.level",
+        INT_KEY("compression.gzip.level", "-1", -1, 9, "compression.gzip.level",
                 "Level when the broker compresses with gzip: 1 to 9, or -1 for its default."),
-    [META_COMPRESSION_LZ4_LEVEL] = INT_KEY(META_KVORUM_V1, "compression.lz4.level", "9", 1, 17,
+    [META_COMPRESSION_LZ4_LEVEL] = INT_KEY("compression.lz4.level", "9", 1, 17,
                                            "compression.lz4.level",
                                            "Level when the broker compresses with lz4."),
     [META_COMPRESSION_TYPE] =
-        WORD_KEY(META_KVORUM_V1, "compression.type", META_TYPE_STRING, "producer", COMPRESSION,
-                 "compression.type",
+        WORD_KEY("compression.type", META_TYPE_STRING, "producer", COMPRESSION, "compression.type",
                  "Codec of the records on disk. The value producer keeps the producer's codec."),
-    [META_COMPRESSION_ZSTD_LEVEL] = INT_KEY(META_KVORUM_V1, "compression.zstd.level", "3", -131072,
-                                            22, "compression.zstd.level",
+    [META_COMPRESSION_ZSTD_LEVEL] = INT_KEY("compression.zstd.level", "3", -131072, 22,
+                                            "compression.zstd.level",
                                             "Level when the broker compresses with zstd."),
     [META_DELETE_RETENTION_MS] = LONG_KEY(
-        META_KVORUM_V1, "delete.retention.ms", "86400000", 0, "log.cleaner.delete.retention.ms",
+        "delete.retention.ms", "86400000", 0, "log.cleaner.delete.retention.ms",
         "How long delete markers (null values) stay in a compacted topic, in milliseconds."),
-    [META_DEAD_LETTER_QUEUE_ENABLE] = BOOL_KEY(META_KVORUM_V1,
-                                               "errors.deadletterqueue.group.enable", NULL,
+    [META_DEAD_LETTER_QUEUE_ENABLE] = BOOL_KEY("errors.deadletterqueue.group.enable", NULL,
                                                "Lets share groups use the topic as a dead-letter "
                                                "queue."),
     [META_FILE_DELETE_DELAY_MS] =
-        LONG_KEY(META_KVORUM_V1, "file.delete.delay.ms", "60000", 0, "log.segment.delete.delay.ms",
+        LONG_KEY("file.delete.delay.ms", "60000", 0, "log.segment.delete.delay.ms",
                  "Wait before the file of a removed segment is deleted, in milliseconds."),
     [META_FLUSH_MESSAGES] =
         {.info = {.name = "flush.messages",
@@ -89,48 +88,45 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
                          "before it is acknowledged. " FOREVER
                          ": acknowledged from the page cache, as in Kafka.",
                   .governed = true},
-         .level = META_KVORUM_V1,
          .min = 1,
          .max = INT64_MAX},
-    [META_FLUSH_MS] = LONG_KEY(META_KVORUM_V1, "flush.ms", FOREVER, 0, "log.flush.interval.ms",
+    [META_FLUSH_MS] = LONG_KEY("flush.ms", FOREVER, 0, "log.flush.interval.ms",
                                "Time after which a partition is synced, in milliseconds."),
     [META_FOLLOWER_THROTTLED] =
-        WORD_KEY(META_KVORUM_V1, "follower.replication.throttled.replicas", META_TYPE_LIST, "",
-                 NULL, NULL, "Replicas throttled at the follower: partition:broker pairs, or *."),
-    [META_INDEX_INTERVAL_BYTES] = INT_KEY(META_KVORUM_V1, "index.interval.bytes", "4096", 0,
-                                          INT32_MAX, "log.index.interval.bytes",
+        WORD_KEY("follower.replication.throttled.replicas", META_TYPE_LIST, "", NULL, NULL,
+                 "Replicas throttled at the follower: partition:broker pairs, or *."),
+    [META_INDEX_INTERVAL_BYTES] = INT_KEY("index.interval.bytes", "4096", 0, INT32_MAX,
+                                          "log.index.interval.bytes",
                                           "Bytes of log per entry of the offset index."),
     [META_LEADER_THROTTLED] =
-        WORD_KEY(META_KVORUM_V1, "leader.replication.throttled.replicas", META_TYPE_LIST, "", NULL,
-                 NULL, "Replicas throttled at the leader: partition:broker pairs, or *."),
-    [META_LOCAL_RETENTION_BYTES] = LONG_KEY(META_KVORUM_V1, "local.retention.bytes", "-2", -2,
+        WORD_KEY("leader.replication.throttled.replicas", META_TYPE_LIST, "", NULL, NULL,
+                 "Replicas throttled at the leader: partition:broker pairs, or *."),
+    [META_LOCAL_RETENTION_BYTES] = LONG_KEY("local.retention.bytes", "-2", -2,
                                             "log.local.retention.bytes",
                                             "Bytes of a tiered partition that stay on each disk "
                                             "after their upload; -2 means retention.bytes."),
     [META_LOCAL_RETENTION_MS] = LONG_KEY(
-        META_KVORUM_V1, "local.retention.ms", "-2", -2, "log.local.retention.ms",
+        "local.retention.ms", "-2", -2, "log.local.retention.ms",
         "Age at which uploaded segments of a tiered topic leave the disks; -2 means retention.ms."),
-    [META_MAX_COMPACTION_LAG_MS] = LONG_KEY(
-        META_KVORUM_V1, "max.compaction.lag.ms", FOREVER, 1, "log.cleaner.max.compaction.lag.ms",
-        "Age in milliseconds at which a record in a closed segment forces a compaction."),
+    [META_MAX_COMPACTION_LAG_MS] =
+        LONG_KEY("max.compaction.lag.ms", FOREVER, 1, "log.cleaner.max.compaction.lag.ms",
+                 "Age in milliseconds at which a record in a closed segment forces a compaction."),
     [META_MAX_DECOMPRESSED_MESSAGE_BYTES] =
-        INT_KEY(META_KVORUM_V1, "max.decompressed.message.bytes", "2147483639", 1, 2147483639,
+        INT_KEY("max.decompressed.message.bytes", "2147483639", 1, 2147483639,
                 "max.decompressed.message.bytes",
                 "Largest record accepted in a compressed batch, after decompression."),
-    [META_MAX_MESSAGE_BYTES] = INT_KEY(META_KVORUM_V1, "max.message.bytes", "1048588", 0, INT32_MAX,
+    [META_MAX_MESSAGE_BYTES] = INT_KEY("max.message.bytes", "1048588", 0, INT32_MAX,
                                        "message.max.bytes",
                                        "Largest record batch accepted, after compression."),
-    [META_TIMESTAMP_AFTER_MAX_MS] =
-        LONG_KEY(META_KVORUM_V1, "message.timestamp.after.max.ms", "3600000", 0,
-                 "log.message.timestamp.after.max.ms",
-                 "How far a CreateTime timestamp may be ahead of the broker's clock."),
-    [META_TIMESTAMP_BEFORE_MAX_MS] =
-        LONG_KEY(META_KVORUM_V1, "message.timestamp.before.max.ms", FOREVER, 0,
-                 "log.message.timestamp.before.max.ms",
-                 "How far a CreateTime timestamp may be behind the broker's clock."),
+    [META_TIMESTAMP_AFTER_MAX_MS] = LONG_KEY(
+        "message.timestamp.after.max.ms", "3600000", 0, "log.message.timestamp.after.max.ms",
+        "How far a CreateTime timestamp may be ahead of the broker's clock."),
+    [META_TIMESTAMP_BEFORE_MAX_MS] = LONG_KEY(
+        "message.timestamp.before.max.ms", FOREVER, 0, "log.message.timestamp.before.max.ms",
+        "How far a CreateTime timestamp may be behind the broker's clock."),
     [META_TIMESTAMP_TYPE] =
-        WORD_KEY(META_KVORUM_V1, "message.timestamp.type", META_TYPE_STRING, "CreateTime",
-                 TIMESTAMP, "log.message.timestamp.type",
+        WORD_KEY("message.timestamp.type", META_TYPE_STRING, "CreateTime", TIMESTAMP,
+                 "log.message.timestamp.type",
                  "Whether a record keeps the producer's timestamp or gets the time of the append."),
     [META_MIN_CLEANABLE_DIRTY_RATIO] =
         {.info = {.name = "min.cleanable.dirty.ratio",
@@ -138,12 +134,11 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
                   .default_value = "0.5",
                   .broker_name = "log.cleaner.min.cleanable.ratio",
                   .doc = "Share of uncompacted bytes that makes a log a candidate for compaction."},
-         .level = META_KVORUM_V1,
          .min = 0,
          .max = 1},
-    [META_MIN_COMPACTION_LAG_MS] = LONG_KEY(
-        META_KVORUM_V1, "min.compaction.lag.ms", "0", 0, "log.cleaner.min.compaction.lag.ms",
-        "Shortest time a record stays uncompacted, in milliseconds."),
+    [META_MIN_COMPACTION_LAG_MS] =
+        LONG_KEY("min.compaction.lag.ms", "0", 0, "log.cleaner.min.compaction.lag.ms",
+                 "Shortest time a record stays uncompacted, in milliseconds."),
     [META_MIN_INSYNC_REPLICAS] =
         {.info = {.name = "min.insync.replicas",
                   .type = META_TYPE_INT,
@@ -152,55 +147,51 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
                   .doc = "In-sync replicas needed to acknowledge with acks=all. Not set: 2 for "
                          "topics of three or more replicas, else 1.",
                   .governed = true},
-         .level = META_KVORUM_V1,
          .min = 1,
          .max = INT32_MAX},
-    [META_PREALLOCATE] = BOOL_KEY(META_KVORUM_V1, "preallocate", "log.preallocate",
+    [META_PREALLOCATE] = BOOL_KEY("preallocate", "log.preallocate",
                                   "Reserve the space of a whole segment file when it is created."),
     [META_REMOTE_COPY_LAG_BYTES] =
-        LONG_KEY(META_KVORUM_V1, "remote.copy.lag.bytes", "-1", -1, "log.remote.copy.lag.bytes",
+        LONG_KEY("remote.copy.lag.bytes", "-1", -1, "log.remote.copy.lag.bytes",
                  "A closed segment is uploaded once so many newer bytes exist, or by "
                  "remote.copy.lag.ms; -1 means local.retention.bytes."),
-    [META_REMOTE_COPY_LAG_MS] = LONG_KEY(META_KVORUM_V1, "remote.copy.lag.ms", "0", -1,
-                                         "log.remote.copy.lag.ms",
+    [META_REMOTE_COPY_LAG_MS] = LONG_KEY("remote.copy.lag.ms", "0", -1, "log.remote.copy.lag.ms",
                                          "A closed segment is uploaded at this age, or by "
                                          "remote.copy.lag.bytes; -1 means local.retention.ms."),
     [META_REMOTE_LOG_COPY_DISABLE] = BOOL_KEY(
-        META_KVORUM_V1, "remote.log.copy.disable", NULL,
+        "remote.log.copy.disable", NULL,
         "Stop uploading, and suspend local retention. The bucket's records stay readable."),
     [META_REMOTE_LOG_DELETE_ON_DISABLE] = BOOL_KEY(
-        META_KVORUM_V1, "remote.log.delete.on.disable", NULL,
+        "remote.log.delete.on.disable", NULL,
         "Allows remote.storage.enable=false, which deletes the topic's records in the bucket."),
     [META_REMOTE_STORAGE_ENABLE] =
-        BOOL_KEY(META_KVORUM_V1, "remote.storage.enable", NULL,
+        BOOL_KEY("remote.storage.enable", NULL,
                  "Keep the topic's older records in the bucket (tiered storage)."),
     [META_RETENTION_BYTES] =
-        LONG_KEY(META_KVORUM_V1, "retention.bytes", "-1", INT64_MIN, "log.retention.bytes",
+        LONG_KEY("retention.bytes", "-1", INT64_MIN, "log.retention.bytes",
                  "Bytes kept per partition before old segments are deleted; -1 is no limit."),
     [META_RETENTION_MS] =
-        LONG_KEY(META_KVORUM_V1, "retention.ms", "604800000", -1, "log.retention.ms",
+        LONG_KEY("retention.ms", "604800000", -1, "log.retention.ms",
                  "Age at which segments are deleted, in milliseconds; -1 is no limit."),
-    [META_SEGMENT_BYTES] = INT_KEY(META_KVORUM_V1, "segment.bytes", "1073741824", 1048576,
-                                   INT32_MAX, "log.segment.bytes", "Size of a segment file."),
-    [META_SEGMENT_INDEX_BYTES] = INT_KEY(META_KVORUM_V1, "segment.index.bytes", "10485760", 4,
-                                         INT32_MAX, "log.index.size.max.bytes",
+    [META_SEGMENT_BYTES] = INT_KEY("segment.bytes", "1073741824", 1048576, INT32_MAX,
+                                   "log.segment.bytes", "Size of a segment file."),
+    [META_SEGMENT_INDEX_BYTES] = INT_KEY("segment.index.bytes", "10485760", 4, INT32_MAX,
+                                         "log.index.size.max.bytes",
                                          "Largest size of a segment's index files."),
     [META_SEGMENT_JITTER_MS] =
-        LONG_KEY(META_KVORUM_V1, "segment.jitter.ms", "0", 0, "log.roll.jitter.ms",
+        LONG_KEY("segment.jitter.ms", "0", 0, "log.roll.jitter.ms",
                  "Random part taken off segment.ms, so that segments do not roll together."),
-    [META_SEGMENT_MS] = LONG_KEY(META_KVORUM_V1, "segment.ms", "604800000", 1, "log.roll.ms",
+    [META_SEGMENT_MS] = LONG_KEY("segment.ms", "604800000", 1, "log.roll.ms",
                                  "Age at which a segment is closed, in milliseconds."),
-    [META_UNCLEAN_LEADER_ELECTION] =
-        BOOL_KEY(META_KVORUM_V1, "unclean.leader.election.enable", "unclean.leader.election.enable",
-                 "When no eligible replica is left, elect one that may lack acknowledged records. "
-                 "As a default for all topics it needs kvorum.version 2."),
+    [META_UNCLEAN_LEADER_ELECTION] = BOOL_KEY(
+        "unclean.leader.election.enable", "unclean.leader.election.enable",
+        "When no eligible replica is left, elect one that may lack acknowledged records. "),
     [META_DELIVERY_DELAY_MS] =
         {.info = {.name = "kvorum.delivery.delay.ms",
                   .type = META_TYPE_LONG,
                   .default_value = "0",
                   .doc = "Consumers get a record only this long after its append, up to 365 days. "
                          "Implies LogAppendTime, and is added to the retention time."},
-         .level = META_KVORUM_V9,
          .max = INT64_C(365) * 24 * 3600 * 1000},
 };
 

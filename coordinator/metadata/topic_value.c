@@ -3,7 +3,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/config/config_keys.h"
 #include "coordinator/metadata/topic_config.h"
 #include "coordinator/metadata/v1_ignored.h"
@@ -50,29 +49,26 @@ static bool is_above(const char *value, const char *other)
 /* The first release recorded all static defaults at bootstrap and used them wherever a node did not
  * set the key, so a cluster may depend on a value that no file has any more. Deletion cannot be
  * undone: a value that keeps records longer than the built-in default stays, and one that deletes
- * them sooner is dropped at once. The others stay until the upgrade is finalized. */
-static bool bootstrap_value_applies(const struct meta_image *image, enum meta_topic_key key,
-                                    const char *value)
+ * them sooner is dropped at once. Of the others, only governed ones stay. */
+static bool bootstrap_value_applies(enum meta_topic_key key, const char *value)
 {
     const struct meta_topic_key_info *info = meta_topic_key_info(key);
-    bool upgrading = !meta_kvorum_at_least(image, META_KVORUM_V2);
     switch (key) {
     case META_RETENTION_MS:
     case META_RETENTION_BYTES:
     case META_DELETE_RETENTION_MS:
     case META_MIN_COMPACTION_LAG_MS:
-        return is_above(value, info->default_value);
     case META_SEGMENT_MS: /* records are deleted a segment at a time */
     case META_SEGMENT_BYTES:
-        return upgrading || is_above(value, info->default_value);
+        return is_above(value, info->default_value);
     case META_CLEANUP_POLICY:
-        return upgrading || strstr(value, "delete") == NULL;
+        return strstr(value, "delete") == NULL;
     case META_TIMESTAMP_TYPE: /* by its CreateTime, a new record may have expired already */
         return strcmp(value, "LogAppendTime") == 0;
     case META_UNCLEAN_LEADER_ELECTION: /* never had an effect */
         return false;
     default:
-        return upgrading || info->governed;
+        return info->governed;
     }
 }
 
@@ -80,7 +76,7 @@ const char *meta_bootstrap_value(const struct meta_image *image, enum meta_topic
 {
     const char *value = meta_configs_get(meta_image_founding_configs(image),
                                          meta_topic_key_info(key)->name);
-    return value != NULL && bootstrap_value_applies(image, key, value) ? value : NULL;
+    return value != NULL && bootstrap_value_applies(key, value) ? value : NULL;
 }
 
 static bool v1_ignored(const struct meta_static_configs *statics, const char *name)
@@ -149,10 +145,6 @@ static void levels_fill(const struct meta_image *image, const struct meta_topic 
         if (strcmp(statics->overrides[i].name, info->name) == 0)
             levels[OF_FILE].value = statics->overrides[i].value;
     }
-    /* A controller of the first release ignores this key unless the topic itself sets it. */
-    if (key == META_UNCLEAN_LEADER_ELECTION && topic != NULL &&
-        !meta_kvorum_at_least(image, META_KVORUM_V2))
-        levels[OF_CLUSTER].value = levels[OF_FILE].value = levels[OF_BOOTSTRAP].value = NULL;
     /* A delayed topic needs append times, whatever the brokers' defaults are or become. */
     if (key == META_TIMESTAMP_TYPE && delay_of(topic) > 0) {
         for (int i = OF_BROKER; i < BUILT_IN; i++)

@@ -337,10 +337,7 @@ static struct meta_verdict take_configs(struct creation *cr)
     }
     if (meta_topic_configs_check(cr->c->image, &cr->c->config.statics, &cr->configs, &why) < 0)
         return meta_refuse(cr->arena, KW_INVALID_CONFIG, "%s", why);
-    struct meta_verdict v = meta_check_topic_level(cr->c->image, cr->arena, &cr->configs);
-    return v.error != KW_NONE
-               ? v
-               : meta_extensions_check_configs(cr->c, cr->arena, cr->name, &cr->configs);
+    return meta_extensions_check_configs(cr->c, cr->arena, cr->name, &cr->configs);
 }
 
 static void answer_configs(struct creation *cr, struct kw_create_topics_response_topic *ret)

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/retention_pause.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/assert.h"
@@ -42,15 +41,6 @@ void meta_controller_expire_trash(struct meta_controller *c, int64_t wall_ms,
     }
 }
 
-static struct meta_verdict check_level(const struct meta_controller *c, struct kb_arena *arena)
-{
-    if (meta_kvorum_at_least(c->image, KC_LEVEL_TRASH))
-        return meta_fine();
-    return meta_refuse(arena, KW_UNSUPPORTED_VERSION,
-                       "This needs kvorum.version 6. Upgrade every node, then run: kvorum feature "
-                       "upgrade");
-}
-
 static int16_t conclude(struct meta_verdict v, struct meta_result *result, struct kw_str *ret_why)
 {
     if (v.error != KW_NONE)
@@ -64,7 +54,7 @@ int16_t meta_controller_purge(struct meta_controller *c, const struct kb_uuid *i
                               struct kb_arena *arena, struct meta_result *result,
                               struct kw_str *ret_why)
 {
-    struct meta_verdict v = check_level(c, arena);
+    struct meta_verdict v = meta_fine();
     struct meta_names seen = {0};
     for (size_t i = 0; i < count && v.error == KW_NONE; i++) {
         const struct meta_topic *live = meta_image_topic_by_id(c->image, &ids[i]);
@@ -254,10 +244,8 @@ int16_t meta_controller_restore(struct meta_controller *c, const struct meta_tra
 {
     const struct meta_topic *live = meta_image_topic_by_id(c->image, &q->id);
     const struct meta_topic *old = meta_trash_find(c->image, &q->id);
-    struct meta_verdict v = check_level(c, arena);
-    if (v.error != KW_NONE ||
-        (live != NULL && live->restored_epoch > 0 && strcmp(live->name, q->name) == 0))
-        return conclude(v, result, ret_why);
+    if (live != NULL && live->restored_epoch > 0 && strcmp(live->name, q->name) == 0)
+        return conclude(meta_fine(), result, ret_why);
     if (old == NULL)
         return conclude(meta_refuse(arena, KW_UNKNOWN_TOPIC_ID,
                                     "The topic is not in the trash. See: kvorum trash ls"),
@@ -268,10 +256,9 @@ int16_t meta_controller_restore(struct meta_controller *c, const struct meta_tra
                         .placer = meta_placer_new(c),
                         .topic = {.id = q->id, .name = kc_str(q->name)},
                         .accept_loss = q->accept_loss};
-    if (meta_kvorum_at_least(c->image, META_KVORUM_V9))
-        r.topic.restored_ms = q->wall_ms;
+    r.topic.restored_ms = q->wall_ms;
     r.topic.restored_retention_ms = meta_retention_at_restore(c->image, old);
-    v = restore_deleted(&r, old);
+    struct meta_verdict v = restore_deleted(&r, old);
     (void)meta_placer_free(r.placer);
     return conclude(v, result, ret_why);
 }
@@ -368,14 +355,12 @@ int16_t meta_controller_restore_strays(struct meta_controller *c, const char *na
                                        struct kb_arena *arena, struct meta_result *result,
                                        struct kw_str *ret_why)
 {
-    struct meta_verdict v = check_level(c, arena);
     struct restore r = {.c = c,
                         .arena = arena,
                         .result = result,
                         .placer = meta_placer_new(c),
                         .topic = {.name = kc_str(name)}};
-    if (v.error == KW_NONE)
-        v = restore_strays(&r, sources, count);
+    struct meta_verdict v = restore_strays(&r, sources, count);
     (void)meta_placer_free(r.placer);
     return conclude(v, result, ret_why);
 }

@@ -6,8 +6,8 @@
 
 #include "coordinator/metadata/controller.h"
 
-/* The caller has checked kvorum.version 8, the sender's broker epoch and the controller's term. One
- * broker's updates arrive in their order, but may be repeated. */
+/* The caller has checked the sender's broker epoch and the controller's term. One broker's updates
+ * arrive in their order, but may be repeated. */
 struct meta_update {
     int32_t broker_id;
     uint64_t broker_epoch, controller_term;

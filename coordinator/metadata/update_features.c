@@ -82,22 +82,6 @@ static struct meta_verdict check_update(struct meta_controller *c, struct kb_are
     return meta_fine();
 }
 
-static struct meta_verdict check_dependencies(const struct meta_image *image,
-                                              struct kb_arena *arena,
-                                              const struct meta_levels *wanted)
-{
-    for (int id = 0; id < META_FEATURE_COUNT; id++) {
-        const struct meta_feature_info *info = &meta_feature_table[id];
-        if (wanted->level[id] > info->level_min &&
-            wanted->level[META_FEATURE_KVORUM] < info->kvorum_min &&
-            meta_feature_finalized(image, META_FEATURE_KVORUM) < info->kvorum_min)
-            return meta_refuse(arena, KW_INVALID_UPDATE_VERSION,
-                               "%s needs kvorum.version %d. `kvorum feature upgrade` raises both.",
-                               info->name, info->kvorum_min);
-    }
-    return meta_fine();
-}
-
 static void finalize(const struct meta_image *image, const struct meta_levels *wanted,
                      struct meta_result *result)
 {
@@ -124,8 +108,6 @@ int meta_controller_update_features(struct meta_controller *c,
                               "A request may update at most %d features.", META_LIST_MAX);
     for (int32_t i = 0; verdict.error == KW_NONE && i < count; i++)
         verdict = check_update(c, arena, &req->feature_updates[i], &wanted);
-    if (verdict.error == KW_NONE)
-        verdict = check_dependencies(c->image, arena, &wanted);
     kw_update_features_response_init(ret);
     ret->error_code = verdict.error;
     ret->error_message = verdict.message;

@@ -66,7 +66,7 @@ typedef int32_t share_partitions_fn(const void *arg, const struct kb_uuid *topic
 
 /* Record the number of a topic's partitions, unless the group has recorded it already. Call this
  * when the group gets state for the topic. Partitions with higher numbers then count as added
- * later. This function and the next need kvorum.version 13. */
+ * later. */
 void share_shard_count_topic(struct share_shard *s, struct kw_str group,
                              const struct kb_uuid *topic_id, int32_t partitions,
                              struct coord_effects *fx);

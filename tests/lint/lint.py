@@ -137,6 +137,21 @@ def policy():
             yield "%s: %s: ask coordinator/metadata/policy.h instead" % (path, m.group(0))
 
 
+def gates():
+    """No gate names a level at or below the floor, and META_STORED_* is compared only with a stored level."""
+    floor = int(re.search(r"META_KVORUM_FLOOR = (\d+);", code_of("coordinator/metadata/floor.h"))[1])
+    for path in files(".c", ".cc", ".h"):
+        code = code_of(path)
+        for m in re.finditer(r"\bMETA_KVORUM_V(\d+)\b", code):
+            if int(m[1]) <= floor:
+                yield "%s: %s is not above the floor: delete what runs below it" % (path, m[0])
+        for m in re.finditer(r"(?<!bool )\bmeta_kvorum_at_least\((?:[^(),]|\([^()]*\))+,\s*([^()]*)", code):
+            if not re.fullmatch(r"META_KVORUM_(V\d+|LATEST)", m[1]):
+                yield "%s: a gate must name a level above the floor, not %s" % (path, m[1])
+        if room_of(path) and "META_STORED_V" in code and "meta_kvorum_stored(" not in code:
+            yield "%s: compare META_STORED_* only with meta_kvorum_stored" % path
+
+
 def requests():
     """One module computes with the response memory, and requests wait only through node_request_wait."""
     handlers = re.compile(r"broker/(api/(?!initial_topics)|features/.*/api|node/request/(forward|login|postpone))")
@@ -276,7 +291,7 @@ def main():
     build = sys.argv[1] if len(sys.argv) > 1 else "build"
     rules = [("layers", layers()), ("banned", banned()), ("world", world_headers()), ("types", types()),
              ("variables", variables(build)), ("headers", headers(build)), ("sizes", sizes()), ("format", formatted()),
-             ("system", system_headers(build)), ("policy", policy()), ("names", names()), ("requests", requests()),
+             ("system", system_headers(build)), ("policy", policy()), ("names", names()), ("requests", requests()), ("gates", gates()),
              ("unfinished", unfinished()), ("includes", sublayers.check_includes(files(".c", ".cc", ".h", ".hh"))),
              ("calls", sublayers.check_calls(build)), ("comments", new_code.comments()),
              ("ruff", new_code.ruff()), ("mypy", new_code.mypy(build)),

@@ -172,7 +172,6 @@ struct sim_election {
     int32_t leader; /* -1 = none */
     bool unclean;   /* it was in neither ISR nor ELR */
     uint32_t live;  /* bit n: node id n is unfenced, and its replica's directory is not offline */
-    int32_t level;  /* of kvorum.version */
 };
 struct sim_checks {
     /* Returns whether that partition may have unclean elections. May be NULL. */

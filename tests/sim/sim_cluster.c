@@ -2,7 +2,7 @@
 
 #include "broker/node/base/agreement.h"
 #include "broker/node/upkeep/upkeep.h"
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 
 #define STOP_TIMEOUT_MS 3000
 #define DEFAULT_STOP_TIMEOUT_MS 15000 /* the leaders' half of kvorum.stop.timeout.ms */
@@ -198,21 +198,13 @@ uint32_t sim_cluster_clock_victim(const struct sim_cluster *c, uint32_t i)
 bool sim_cluster_clock_may_lag(const struct sim_cluster *c)
 {
     int32_t level = sim_metadata_check_level(sim_raft_check_metadata(c->raft));
-    return !c->options.right_clocks || level >= META_KVORUM_V10;
-}
-
-static bool compares_clocks(const struct sim_cluster *c, uint32_t i)
-{
-    bool peer_does = false;
-    for (uint32_t k = 0; k < c->options.nodes; k++)
-        peer_does |= k != i && c->members[k].gives_opinions;
-    return peer_does && c->members[i].gives_opinions;
+    return !c->options.right_clocks || level >= META_KVORUM_FLOOR;
 }
 
 void sim_cluster_correct_clock(struct sim_cluster *c, uint32_t i)
 {
     sim_host_set_clock_skew(c->members[i].host, 0);
-    if (c->options.right_clocks && c->members[i].env != NULL && !compares_clocks(c, i))
+    if (c->options.right_clocks && c->members[i].env != NULL && c->options.nodes == 1)
         sim_cluster_restart(c, i, SIM_RESTART_STOP);
 }
 
@@ -236,7 +228,6 @@ void sim_cluster_start(struct sim_cluster *c, uint32_t i)
         sim_host_set_clock_skew(m->host, 0);
     m->env = sim_host_start(m->host);
     sim_member_configure(m, &config);
-    m->gives_opinions = node_gives_opinions(node_config_supported(&config));
     m->node = node_new(sim_env_kb(m->env), &config);
     node_config_release(&config);
     if (c->options.small_buffers)

@@ -71,10 +71,9 @@ struct member {
 
     /* sim_cluster_history.c */
     bool held, promoted;
-    bool gives_opinions; /* the release of its last start compares clocks */
-    bool old;            /* of the history that a recovery has replaced */
-    bool empty;          /* its disk was new at the recovery */
-    uint64_t followed;   /* partitions in whose ISR it has been since, as a mask */
+    bool old;          /* of the history that a recovery has replaced */
+    bool empty;        /* its disk was new at the recovery */
+    uint64_t followed; /* partitions in whose ISR it has been since, as a mask */
 };
 
 /* sim_cluster_history.c */

@@ -145,8 +145,7 @@ static bool tell_election(const struct sim_metadata_check *c, const struct parti
 {
     struct sim_election e = {.topic_id = to->topic_id,
                              .leader = to->leader,
-                             .unclean = (bit_of(to->leader) & ~from->isr & ~from->elr) != 0,
-                             .level = c->level};
+                             .unclean = (bit_of(to->leader) & ~from->isr & ~from->elr) != 0};
     for (int32_t id = 0; id < NODES_MAX; id++)
         e.live |= is_live(&c->brokers[id], to->directories[id]) ? bit_of(id) : 0;
     return c->checks->on_election != NULL && c->checks->on_election(c->checks->on_election_arg, &e);

@@ -2,7 +2,6 @@
 
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/config/dynamic_config.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/prng.h"
 #include "proto/kafka/messages.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
@@ -188,7 +187,7 @@ static void on_tick(void *arg)
     kb_timer_arm(m->tick, soon ? draw(m, 1, 30) : draw(m, 100, 600));
     if (!m->healing)
         crowd(m);
-    if (image != NULL && !m->healing && meta_kvorum_at_least(image, META_KVORUM_V3))
+    if (image != NULL && !m->healing)
         disturb(m, image);
     if (image == NULL || !m->healing || restore(m, image))
         m->busy_ms = kb_env_now_ms(m->env);

@@ -90,7 +90,7 @@ int api_run_delete_topics(struct node_request *rq, struct kw_delete_topics_reque
                                    : API_TAKE_DENIED(rq, req->topic_names, check_deletion_by_name);
     const struct kw_delete_topics_request_topic *topics = denied.items;
     const struct kw_str *names = denied.items;
-    struct meta_trash_period period = api_trash_period(rq->node, controller_image(rq));
+    struct meta_trash_period period = api_trash_period(rq->node);
     int r = meta_controller_delete_topics(node_controller_get(rq->node), rq->header.api_version,
                                           req, &period, &rq->arena, result, resp);
     API_GROW(rq, resp->responses, denied.count);

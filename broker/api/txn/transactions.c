@@ -93,8 +93,6 @@ static void start(struct node_request *rq, struct txn_command command)
     op->sender = node_request_sender(rq, command.id);
     if (command.id.size == 0)
         respond(rq, KW_INVALID_REQUEST, TXN_NO_PRODUCER);
-    else if (node_txn_is_disabled(rq->node)) /* the broker that named this one may know better */
-        respond(rq, KW_COORDINATOR_NOT_AVAILABLE, TXN_NO_PRODUCER);
     else if (api_txn_is_ready(rq, command.id))
         run(rq, op);
 }

@@ -55,7 +55,7 @@ static enum kw_error find_partition(struct node_request *rq, struct item *it)
     if (!node_allows_cluster(rq, KW_ACL_CLUSTER_ACTION) &&
         !node_authorize_cluster(rq, KW_ACL_ALTER))
         return KW_CLUSTER_AUTHORIZATION_FAILED;
-    if (it->marker.producer_id < 0 || it->marker.producer_epoch < 0 || node_txn_is_disabled(n))
+    if (it->marker.producer_id < 0 || it->marker.producer_epoch < 0)
         return KW_INVALID_REQUEST;
     if (meta_topic_partition(t, it->result->partition_index) == NULL)
         return api_no_partition(n);
@@ -64,8 +64,7 @@ static enum kw_error find_partition(struct node_request *rq, struct item *it)
     enum kw_error refusal = meta_topic_permits(n->image, t, META_OP_BROKER_APPEND).error;
     if (refusal != KW_NONE)
         return refusal;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
-        it->marker.partition = node_partition_find(n, &t->id, it->result->partition_index);
+    it->marker.partition = node_partition_find(n, &t->id, it->result->partition_index);
     return it->marker.partition != NULL ? KW_NONE
                                         : api_no_replica(n, t, it->result->partition_index);
 }

@@ -101,9 +101,7 @@ static enum kw_error check_id(struct node_request *rq, struct kw_str id)
     if (rq->header.api_version < 4 &&
         !node_authorize(rq, KW_ACL_WRITE, KW_ACL_TRANSACTIONAL_ID, id))
         return KW_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
-    if (id.size == 0)
-        return KW_INVALID_REQUEST;
-    return node_txn_is_disabled(rq->node) ? KW_COORDINATOR_NOT_AVAILABLE : KW_NONE;
+    return id.size == 0 ? KW_INVALID_REQUEST : KW_NONE;
 }
 
 /* One bad partition fails all. */

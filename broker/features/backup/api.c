@@ -12,7 +12,6 @@
 #include "broker/features/tier/folder.h"
 #include "broker/node/quorum/freshness.h"
 #include "coordinator/metadata/backup/backup_admin.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "proto/base/bucket.h"
@@ -320,8 +319,6 @@ static bool is_available(struct node_request *rq)
                          kb_arena_printf(&rq->arena,
                                          "Broker %d has no bucket. " META_BACKUP_SET_BUCKET,
                                          n->config.node_id));
-    else if (!meta_kvorum_at_least(n->image, META_KVORUM_V8))
-        api_private_fail(rq, KW_UNSUPPORTED_VERSION, META_BACKUP_NEEDS_LEVEL);
     else
         return true;
     return false;
@@ -377,19 +374,14 @@ bool api_backup_locally(struct node_request *rq)
 
 /* ---- at the active controller ---- */
 
-/* Both respond if they return false. */
-static bool leave_folder(struct node_request *rq, uint64_t folder, struct meta_result *result)
+static void leave_folder(struct node_request *rq, uint64_t folder, struct meta_result *result)
 {
     const struct meta_image *image = meta_controller_image(node_controller_get(rq->node));
-    if (!meta_kvorum_at_least(image, META_KVORUM_V9)) {
-        api_private_fail(rq, KW_UNSUPPORTED_VERSION, "A new folder needs kvorum.version 9.");
-        return false;
-    }
     if (folder == meta_bucket_folder(image))
         meta_folder_leave(image, kb_env_random_u64(rq->node->env) | 1, result);
-    return true;
 }
 
+/* Responds if it returns false. */
 static bool decide(struct node_request *rq, const Kvorum__BackupRequest *req,
                    struct meta_result *result, struct meta_backup_verdict *ret)
 {
@@ -402,8 +394,10 @@ static bool decide(struct node_request *rq, const Kvorum__BackupRequest *req,
             wall_ms, result, ret);
         return true;
     }
-    if (req->action_case == KVORUM__BACKUP_REQUEST__ACTION_LEAVE_FOLDER)
-        return leave_folder(rq, req->leave_folder, result);
+    if (req->action_case == KVORUM__BACKUP_REQUEST__ACTION_LEAVE_FOLDER) {
+        leave_folder(rq, req->leave_folder, result);
+        return true;
+    }
     if (req->action_case != KVORUM__BACKUP_REQUEST__ACTION_REMOVE) {
         api_private_fail(rq, KW_INVALID_REQUEST, "The request has no action, or no token.");
         return false;

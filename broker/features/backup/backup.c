@@ -2,7 +2,6 @@
 
 #include "broker/features/backup/private.h"
 #include "broker/node/quorum/freshness.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/tier/tier.h"
 
 struct node_backups *node_backups_of(struct node *n)
@@ -15,7 +14,6 @@ struct node_backups *node_backups_of(struct node *n)
 static bool is_ready(const struct node *n)
 {
     return kb_bucket_name(n->env) != NULL && node_image_is(n, NODE_IMAGE_CAUGHT_UP) &&
-           meta_kvorum_at_least(n->image, META_KVORUM_V8) &&
            (n->backups == NULL || !n->backups->stopped);
 }
 

@@ -4,7 +4,6 @@
 #include "broker/features/backup/private.h"
 #include "broker/features/backup/verify.h"
 #include "broker/features/tier/identity.h"
-#include "coordinator/metadata/features.h"
 #include "replication/tier/pins.h"
 
 enum { PINS_PAUSE_MS = 3600000, REVIEW_MS = 1000 };
@@ -276,8 +275,7 @@ static void poll_findings(struct node_task *t)
     struct backup_damage *d = (struct backup_damage *)t;
     struct node *n = t->node;
     uint64_t now_ms = node_now(n);
-    if (!meta_kvorum_at_least(n->image, META_KVORUM_V9) ||
-        (now_ms < d->review_ms && d->reviewed_index == meta_image_last_index(n->image)) ||
+    if ((now_ms < d->review_ms && d->reviewed_index == meta_image_last_index(n->image)) ||
         node_findings_are_pending(n) || start_next(d))
         return;
     forget_unneeded(n);

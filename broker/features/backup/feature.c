@@ -81,7 +81,7 @@ static void audit(const struct node_request *rq, const Kc__Record *r)
 }
 
 static const struct node_message_type messages[] = {
-    NODE_DATA_CALL(BACKUP_CALL, node_backups_serve, BACKUP_RESULT, 2, META_KVORUM_V8),
+    NODE_DATA_CALL(BACKUP_CALL, node_backups_serve, BACKUP_RESULT, 2),
 };
 
 static const struct node_api apis[] = {
@@ -92,7 +92,6 @@ static const struct node_api apis[] = {
      .handle_locally = api_backup_locally,
      .timeout_ms = api_private_timeout_ms,
      .forward = true,
-     .controller_level = META_KVORUM_V8,
      .fail = api_private_fail},
     {0},
 };

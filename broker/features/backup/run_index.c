@@ -6,7 +6,6 @@
 #include "broker/node/base/image.h"
 #include "broker/features/tier/label.h"
 #include "coordinator/metadata/backup/backup_admin.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 enum { MISSING_LOGGED_MAX = 20 };
@@ -136,8 +135,7 @@ void backup_run_finish_index(struct backup_run *r)
         kb_arena_reset(&arena);
     }
     meta_backup_export(image, add_record, &r->index);
-    if (meta_kvorum_at_least(image, META_KVORUM_V9))
-        add_topic_defaults(r);
+    add_topic_defaults(r);
     add_summary(r, &arena);
     kb_arena_release(&arena);
     backup_file_finish(&r->index, META_BACKUP_INDEX);

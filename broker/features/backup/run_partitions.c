@@ -1,7 +1,6 @@
 /* Polls the leaders until each partition is saved or given up. A request names the partitions that
  * the image gives to that broker, so one whose leader has changed is simply asked for elsewhere. */
 #include "broker/features/backup/run_private.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -102,15 +101,11 @@ static void take_failure(struct backup_run *r, const struct leader *l,
 {
     const char *why = message != NULL ? message : "its leader sent an invalid response";
     bool bucket = error == KW_KAFKA_STORAGE_ERROR;
-    /* From kvorum.version 13 on, a leader reports a failure of the bucket only after it has waited
-     * itself. */
-    uint64_t bucket_timeout_ms = meta_kvorum_at_least(r->task.node->image, META_KVORUM_V13)
-                                     ? 0
-                                     : BACKUP_BUCKET_TIMEOUT_MS;
     if (error == KW_INVALID_CONFIG)
         backup_run_fail(r, "broker %d has no bucket. " META_BACKUP_SET_BUCKET, l->id);
+    /* A leader reports a failure of the bucket only after it has waited itself. */
     if (!backup_run_note_failure(r, p->topic->name, p->index, why, &p->retry,
-                                 bucket ? bucket_timeout_ms : BACKUP_TIMEOUT_MS))
+                                 bucket ? 0 : BACKUP_TIMEOUT_MS))
         return;
     if (!bucket)
         give_up(r, p, why);

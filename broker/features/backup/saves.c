@@ -5,7 +5,6 @@
 
 #include "broker/features/backup/save_private.h"
 #include "broker/node/partition/remote.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
@@ -308,8 +307,7 @@ static Kvorum__BackupPartition *describe(struct backup_save *s, struct kb_arena 
     p->purged_below = s->saved.compaction.purged_below;
     p->has_cleaned_below = p->cleaned_below > 0;
     p->has_purged_below = p->purged_below > 0;
-    if (meta_kvorum_at_least(s->task.node->image, META_KVORUM_V13))
-        describe_oldest(s, p);
+    describe_oldest(s, p);
     if (s->saved.tiered_end > 0)
         describe_tier(s, arena, p);
     return p;

@@ -4,7 +4,6 @@
 #include "broker/features/backup/private.h"
 #include "broker/features/backup/verify.h"
 #include "broker/features/tier/identity.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/trash.h"
 #include "replication/tier/pins.h"
 
@@ -263,8 +262,7 @@ static void await_bucket(struct node_task *t)
     struct backup_scrub *s = (struct backup_scrub *)t;
     struct node *n = t->node;
     const struct node_tier_config *c = &n->config.tier;
-    if (c->scrub_requests_per_hour == 0 || meta_bucket_id(n->image) == 0 ||
-        !meta_kvorum_at_least(n->image, META_KVORUM_V9))
+    if (c->scrub_requests_per_hour == 0 || meta_bucket_id(n->image) == 0)
         return;
     s->at = meta_image_scrub(n->image)->cursor;
     s->pace.request_us = UINT64_C(3600000000) / c->scrub_requests_per_hour;

@@ -65,8 +65,7 @@ static void note_room(struct import_room *least, bool first, struct import_room 
         *least = room;
 }
 
-/* Takes one broker's report of its space. Below kvorum.version 13, a broker reports only its free
- * bytes. */
+/* Takes one broker's report of its space. */
 static void on_space(struct node_task *t, void *arg, const Kvorum__MirrorPeerResponse *r)
 {
     struct import_space *space = ((struct space_survey *)t)->space;
@@ -74,12 +73,8 @@ static void on_space(struct node_task *t, void *arg, const Kvorum__MirrorPeerRes
     if (r == NULL || !r->has_free_bytes)
         return;
     bool first = space->brokers++ == 0;
-    note_room(
-        &space->copy, first,
-        (struct import_room){node_id, r->has_copy_room_bytes ? r->copy_room_bytes : r->free_bytes});
-    note_room(&space->ample, first,
-              (struct import_room){node_id,
-                                   r->has_ample_room_bytes ? r->ample_room_bytes : r->free_bytes});
+    note_room(&space->copy, first, (struct import_room){node_id, r->copy_room_bytes});
+    note_room(&space->ample, first, (struct import_room){node_id, r->ample_room_bytes});
     space->sum_bytes = kc_space_add(space->sum_bytes, r->free_bytes);
 }
 

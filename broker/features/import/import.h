@@ -64,7 +64,7 @@ struct import_offset {
     int32_t partition;
     int64_t offset;
     struct kw_str metadata;
-    bool at_least; /* a higher offset of the group stays. Needs kvorum.version 9 */
+    bool at_least; /* a higher offset of the group stays */
 };
 void import_add_offset(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena,
                        struct import_offset o);

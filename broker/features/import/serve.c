@@ -255,8 +255,7 @@ static void add_free_space(struct node *n, Kvorum__MirrorPeerResponse *ret)
             .free_bytes = volume->free_bytes,
             .margin_bytes = log_volume_margin(log_dir_volume(d->store))};
     }
-    ret->has_copy_room_bytes = ret->has_ample_room_bytes = meta_kvorum_at_least(n->image,
-                                                                                META_KVORUM_V13);
+    ret->has_copy_room_bytes = ret->has_ample_room_bytes = true;
     ret->copy_room_bytes = (uint64_t)kc_room_spread(room, KC_SPACE_COPY);
     ret->ample_room_bytes = (uint64_t)kc_room_spread(room, KC_SPACE_OPTIONAL);
 }

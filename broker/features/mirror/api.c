@@ -5,7 +5,6 @@
 #include "broker/api/trash.h"
 #include "broker/node/controller/controller.h"
 #include "broker/features/mirror/mirror.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin.h"
 #include "proto/cluster/reversal.h"
 
@@ -13,16 +12,12 @@
 
 static void describe(struct node_request *rq, const Kvorum__MirrorRequest *req)
 {
-    const struct meta_image *image = rq->node->image;
     Kvorum__MirrorResponse resp = KVORUM__MIRROR_RESPONSE__INIT;
     if (!api_private_admit(rq, KW_ACL_DESCRIBE, "Describing mirrors"))
         return;
     api_mirror_describe(rq, req->name, req->status, &resp);
     resp.has_error = 1;
-    if (!meta_kvorum_at_least(image, META_KVORUM_V7)) {
-        resp.error = KW_UNSUPPORTED_VERSION;
-        resp.message = kc_str(META_MIRROR_NEEDS_LEVEL);
-    } else if (req->name != NULL && resp.n_mirrors == 0) {
+    if (req->name != NULL && resp.n_mirrors == 0) {
         resp.error = KW_RESOURCE_NOT_FOUND;
         resp.message = kc_str("There is no mirror of this name. See: kvorum mirror status");
     }
@@ -108,8 +103,8 @@ void api_mirror(struct node_request *rq)
     if (resp == NULL || !api_private_admit(rq, KW_ACL_ALTER, "Changing a mirror"))
         return;
     resp->has_error = 1;
-    resp->error = meta_controller_mirror_request(
-        c, req, api_trash_period(rq->node, meta_controller_image(c)), &rq->arena, &result, &why);
+    resp->error = meta_controller_mirror_request(c, req, api_trash_period(rq->node), &rq->arena,
+                                                 &result, &why);
     /* An earlier attempt, whose response was lost, has removed it. */
     if (resp->error == KW_RESOURCE_NOT_FOUND && rq->first_attempt_index != 0 &&
         req->action_case == KVORUM__MIRROR_REQUEST__ACTION_REMOVE)

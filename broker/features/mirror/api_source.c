@@ -9,7 +9,6 @@
 #include "broker/features/mirror/inventory.h"
 #include "broker/features/mirror/sync_survey.h"
 #include "broker/features/mirror/verify.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 static void on_done(void *arg, const Kvorum__MirrorSourceResponse *response)
@@ -90,11 +89,7 @@ static void inventory(struct node_request *rq, const Kvorum__MirrorInventoryRequ
 void api_mirror_source(struct node_request *rq)
 {
     const Kvorum__MirrorSourceRequest *in = rq->message;
-    if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V7))
-        api_private_fail(rq, KW_UNSUPPORTED_VERSION,
-                         "This command needs kvorum.version 7. Upgrade all nodes, then run: "
-                         "kvorum feature upgrade");
-    else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK)
+    if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK)
         check(rq, in->check);
     else if (in->action_case == KVORUM__MIRROR_SOURCE_REQUEST__ACTION_VERIFY)
         verify(rq, in->verify);
@@ -263,7 +258,7 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     found.has_topics_count = found.has_groups_count = response.has_error = true;
     found.topics_count = r->topics.total;
     found.groups_count = r->groups.total;
-    found.has_compared_groups = r->has_compared_groups;
+    found.has_compared_groups = true;
     found.compared_groups = r->compared_groups;
     response.error = r->error;
     response.message = kc_str(r->message);

@@ -8,7 +8,6 @@
 #include "broker/features/mirror/sync_private.h"
 #include "coordinator/metadata/access/acl.h"
 #include "coordinator/metadata/access/scram.h"
-#include "coordinator/metadata/features.h"
 
 enum {
     CHECKS_MAX = 4,
@@ -236,7 +235,7 @@ static void find_wide_acls(struct mirror_check *c, struct sync_acls *list)
 {
     struct node_task *t = &c->task;
     const struct meta_mirror *m = meta_mirror_find(t->node->image, c->request->name);
-    bool narrows = !c->request->wide_acls && meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
+    bool narrows = !c->request->wide_acls;
     if (!c->request->acls || !sync_is_partial(&c->survey, t->node->image, m))
         return;
     for (size_t i = 0; i < list->count; i++) {

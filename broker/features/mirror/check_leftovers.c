@@ -79,7 +79,7 @@ static void read_group_configs(struct mirror_check *c, const struct sync_group *
 bool check_next_groups(struct mirror_check *c)
 {
     struct node *n = c->task.node;
-    bool probes = sync_has_checkpoints(n) && meta_image_topic(n->image, META_OFFSETS_TOPIC) != NULL;
+    bool probes = meta_image_topic(n->image, META_OFFSETS_TOPIC) != NULL;
     if (c->next_group == c->survey.groups_count)
         return false;
     if (c->next_group == 0 && probes)

@@ -102,11 +102,6 @@ static bool complete_time_is_due(const struct mirror_copy *c, const struct meta_
             gain_ms >= config->delete_retention_ms / 4);
 }
 
-bool mirror_lag_has_caught_up(const struct mirror_copy *c)
-{
-    return c->caught_up && meta_kvorum_at_least(c->node->image, META_KVORUM_V13);
-}
-
 bool mirror_lag_is_news(struct mirror_copy *c)
 {
     const struct meta_partition *m = mirror_copy_metadata(c);
@@ -115,7 +110,7 @@ bool mirror_lag_is_news(struct mirror_copy *c)
         return false;
     struct mirror_progress p = mirror_lag_progress(c);
     if (recorded->source_ms < 0 || complete_time_is_due(c, m) ||
-        (mirror_lag_has_caught_up(c) && !recorded->caught_up))
+        (c->caught_up && !recorded->caught_up))
         return true;
     if (p.source_end == recorded->source_end && p.lag_records == recorded->lag_records)
         return false;

@@ -4,15 +4,13 @@
 #include "broker/node/base/defaults.h"
 #include "broker/features/mirror/fetch_private.h"
 #include "broker/node/partition/partition.h"
-#include "coordinator/metadata/features.h"
 
 int64_t mirror_copy_start(const struct mirror_copy *c)
 {
     struct meta_log_config config;
     const struct meta_partition *m = c->source.start > c->allowed_start ? mirror_copy_metadata(c)
                                                                         : NULL;
-    if (m == NULL || !meta_kvorum_at_least(c->node->image, META_KVORUM_V9) ||
-        c->source.start <= node_partition_log_start(c->partition) ||
+    if (m == NULL || c->source.start <= node_partition_log_start(c->partition) ||
         c->source.start > node_partition_log_end(c->partition))
         return c->source.start;
     node_topic_log_config(c->node, &m->topic->id, &config);

@@ -104,7 +104,7 @@ static void audit(const struct node_request *rq, const Kc__Record *r)
 }
 
 static const struct node_message_type messages[] = {
-    NODE_DATA_CALL(MIRROR_CALL, node_mirror_serve, MIRROR_RESULT, 2, META_KVORUM_V7),
+    NODE_DATA_CALL(MIRROR_CALL, node_mirror_serve, MIRROR_RESULT, 2),
 };
 
 static const struct node_api apis[] = {
@@ -120,7 +120,6 @@ static const struct node_api apis[] = {
      .handle_locally = api_mirror_locally,
      .timeout_ms = api_private_timeout_ms,
      .forward = true,
-     .controller_level = META_KVORUM_V7,
      .fail = api_private_fail},
     {0},
 };

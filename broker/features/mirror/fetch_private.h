@@ -324,8 +324,6 @@ void mirror_gaps_take_configs(struct mirror_link *l, const struct kw_describe_co
 /* Bring heard_ms and complete_ms up to date. Call it before the source's offsets change. */
 void mirror_lag_update(struct mirror_copy *c);
 struct mirror_progress mirror_lag_progress(struct mirror_copy *c);
-/* Whether the copy has caught up, and kvorum.version allows the metadata log to record that. */
-bool mirror_lag_has_caught_up(const struct mirror_copy *c);
 /* Whether the metadata log should get its progress. */
 bool mirror_lag_is_news(struct mirror_copy *c);
 

@@ -4,7 +4,6 @@
  * others' live copies. */
 #include "broker/features/import/import.h"
 #include "broker/features/mirror/fetch_private.h"
-#include "coordinator/metadata/features.h"
 
 /* Broker id -> a topic of which it copies a partition, for the other brokers. */
 static struct kb_map find_others(const struct mirror_feed *f)
@@ -132,6 +131,6 @@ void mirror_share_survey(struct mirror_feed *f, uint64_t now_ms)
     s->demands = NULL;
     s->demands_count = 0;
     bool needs_more = s->others > 0 && s->demand_bytes >= s->throttle_bytes / (s->others + 1) / 2;
-    if ((needs_more || s->has_backlog) && meta_kvorum_at_least(f->node->image, META_KVORUM_V9))
+    if (needs_more || s->has_backlog)
         ask_others(f);
 }

@@ -13,7 +13,6 @@
 #include "broker/node/share/admin_task.h"
 #include "broker/node/share/share.h"
 #include "coordinator/groups/text.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum { RUNNING_MAX = 4, GROUPS_PER_STEP = 64, ROUND_PAUSE_MS = 500, WAIT_MS_MAX = 30000 };
@@ -454,9 +453,7 @@ static void after_groups_listed(struct node_task *t)
             node_task_error(t, "a group's coordinator is moving at the source");
     }
     v->source_groups = v->survey.groups_count;
-    for (size_t i = 0; v->result.has_compared_groups && !v->is_plan && topic != NULL &&
-                       i < topic->partitions_count;
-         i++) {
+    for (size_t i = 0; !v->is_plan && topic != NULL && i < topic->partitions_count; i++) {
         Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
         q.has_list_shard = true;
         q.list_shard = (int32_t)i;
@@ -468,12 +465,10 @@ static void after_groups_listed(struct node_task *t)
 static void list_groups(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
-    v->result.has_compared_groups = meta_kvorum_at_least(t->node->image, META_KVORUM_V9);
     if (!v->is_plan)
         sync_read_offsets(t, &v->survey, SYNC_START);
     sync_read_offsets(t, &v->survey, SYNC_END);
-    if (v->result.has_compared_groups)
-        sync_list_groups(t, &v->survey);
+    sync_list_groups(t, &v->survey);
     node_task_then(t, after_groups_listed);
 }
 

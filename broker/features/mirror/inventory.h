@@ -16,7 +16,6 @@ struct mirror_inventory_result {
     struct mirror_notes topics, groups; /* the topics and groups that are missing or differ */
     struct mirror_notes dropped;        /* groups with offsets here that the source does not list */
     bool may_lack_dropped;              /* a coordinator here has not reported all of its groups */
-    bool has_compared_groups;
     uint32_t compared_groups;
     struct mirror_promoted_report promoted;
     /* The source's topics. The selected ones were compared, and have their start and end

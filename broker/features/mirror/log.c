@@ -32,8 +32,6 @@ static int64_t stable_before_seal(const struct node_partition *p, int64_t offset
 void node_mirror_report_end(const struct node_partition *p, Kvorum__MirrorPartitionUpdate *u)
 {
     const struct meta_partition *m = node_partition_metadata(p);
-    if (!meta_kvorum_at_least(node_partition_node(p)->image, META_KVORUM_V9))
-        return;
     u->has_copied_end = u->has_stable_end = true;
     u->copied_end = epoch_start(p, meta_mirrored_partition(m)->seal_epoch);
     u->stable_end = stable_before_seal(p, u->copied_end);

@@ -91,7 +91,7 @@ static void add_progress(struct mirror_copy *c, Kvorum__MirrorPartitionUpdate *u
     u->lag_records = p.lag_records;
     u->source_ms = c->source.heard_ms;
     u->complete_as_of_ms = c->complete_ms;
-    u->has_caught_up = u->caught_up = mirror_lag_has_caught_up(c);
+    u->has_caught_up = u->caught_up = c->caught_up;
     c->report.progress_ms = node_now(c->node);
 }
 

@@ -4,8 +4,6 @@
 
 #include "broker/features/mirror/sync_private.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/features.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 enum { SOON_MS = 500 };
@@ -85,8 +83,7 @@ void sync_wait_for(struct sync_poll *p, const char *topic, const char *format, .
 void sync_wait_unless_forced(struct sync_poll *p, const char *topic, const char *reason,
                              bool lasting)
 {
-    bool can_force = meta_kvorum_at_least(p->task.node->image, META_KVORUM_V9);
-    if (!p->promoting || sync_mirror(p)->forced || (lasting && !can_force))
+    if (!p->promoting || sync_mirror(p)->forced)
         return;
     sync_wait_for(p, topic, "%s", reason);
     p->report.needs_force |= lasting;
@@ -112,7 +109,7 @@ void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn)
 {
     p->update.has_mirror_id = true;
     p->update.mirror_id = p->poller->mirror_id;
-    p->update.has_changed_index = meta_kvorum_at_least(p->task.node->image, META_KVORUM_V9);
+    p->update.has_changed_index = true;
     p->update.changed_index = p->poller->changed_index;
     (void)node_mirror_update_send(&p->task, &p->update, fn, p);
 }

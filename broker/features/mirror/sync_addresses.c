@@ -1,7 +1,6 @@
 /* Has the controller remember the source's brokers, and watches the operator's own addresses. */
 #include "broker/features/mirror/settings.h"
 #include "broker/features/mirror/sync_private.h"
-#include "coordinator/metadata/features.h"
 
 enum { REMEMBERED_MAX = 16, PROBE_INTERVALS = 12 };
 
@@ -89,8 +88,7 @@ char *sync_watch_addresses(struct sync_poll *p)
     else if (node_now(p->task.node) >= p->poller->probe_due_ms)
         probe_start(p->poller, m);
     count = count < REMEMBERED_MAX ? count : REMEMBERED_MAX;
-    if (!meta_kvorum_at_least(p->task.node->image, META_KVORUM_V9) ||
-        count_named(m->source_brokers, brokers, count) == count)
+    if (count_named(m->source_brokers, brokers, count) == count)
         return NULL;
     return list_of(&p->task.scratch, brokers, count);
 }

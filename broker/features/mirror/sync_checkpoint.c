@@ -5,7 +5,6 @@
 
 #include "broker/features/mirror/sync_private.h"
 #include "coordinator/groups/text.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum { WITNESSES_MAX = 3 };
@@ -24,11 +23,6 @@ struct sync_checkpoint {
     const char *topic, *obstacle; /* why it cannot be applied in this poll; topic may be NULL */
     node_step_fn *then;
 };
-
-bool sync_has_checkpoints(const struct node *n)
-{
-    return meta_kvorum_at_least(n->image, META_KVORUM_V9);
-}
 
 static void drop_pending(struct sync_poller *poller)
 {
@@ -269,7 +263,7 @@ void sync_checkpoint_take(struct sync_poll *p, node_step_fn *then)
         has_groups |= s->groups[i].offsets_count > 0 || s->groups[i].error != KW_NONE;
     c->read_ms = node_now(p->task.node);
     c->then = then;
-    if (!has_groups || !sync_has_checkpoints(p->task.node)) {
+    if (!has_groups) {
         proceed(p, c);
         return;
     }

@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "coordinator/metadata/config/config_keys.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
 #include "coordinator/metadata/mirror/tiering.h"
 #include "proto/base/quote.h"
@@ -83,8 +82,6 @@ static void collect(const struct sync_configs_context *c,
             difference = v;
         else if (key < 0)
             remark_unknown(c, name, v);
-        else if (key == META_DELIVERY_DELAY_MS && !meta_kvorum_at_least(c->image, META_KVORUM_V9))
-            remark(c, "config", "A copy has no delivery delay without kvorum.version 9 here");
         else if (meta_mirror_copies_config((enum meta_topic_key)key) ||
                  meta_mirror_takes_tiering(NULL, (enum meta_topic_key)key))
             values[key] = v;
@@ -122,9 +119,8 @@ static void settle_tiering(const struct sync_configs_context *c,
     }
     if (tiered)
         remark(c, "config",
-               "A copy is not tiered without kvorum.version 9 and tiered storage on every broker "
-               "here, so the remote segments are copied to this cluster's disks. The sizes shown "
-               "do not include them");
+               "A copy is not tiered without tiered storage on every broker here, so the remote "
+               "segments are copied to this cluster's disks. The sizes shown do not include them");
     for (int key = 0; key < META_TOPIC_KEY_COUNT_; key++) {
         if (meta_mirror_takes_tiering(NULL, (enum meta_topic_key)key))
             values[key].text = NULL;

@@ -111,7 +111,7 @@ static void send_listings(struct sync_poll *p)
     const struct sync_survey *s = &p->survey;
     const struct meta_topic *topic = meta_image_topic(t->node->image, NODE_OFFSETS_TOPIC);
     if (topic == NULL || s->groups_problem != NULL || !p->has_copies ||
-        !sync_has_checkpoints(t->node) || p->poller->listings_count++ % POLLS_PER_LISTING != 0)
+        p->poller->listings_count++ % POLLS_PER_LISTING != 0)
         return;
     for (size_t i = 0, next = 0; i < topic->partitions_count; i++) {
         Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;

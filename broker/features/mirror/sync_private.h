@@ -136,8 +136,6 @@ void sync_write_share_group(struct sync_poll *p, struct sync_group *g);
 
 /* ---- sync_checkpoint.c ---- */
 
-/* All brokers know the messages for checkpoints, listings and probes. */
-bool sync_has_checkpoints(const struct node *n);
 /* After the groups are read: sets p->fresh and p->reached, and continues with `then`. */
 void sync_checkpoint_take(struct sync_poll *p, node_step_fn *then);
 /* What the group gets in this poll for o, one of its offsets. A negative offset means nothing. */

@@ -7,7 +7,6 @@
 #include <inttypes.h>
 
 #include "broker/features/mirror/sync_private.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/crc32c.h"
 #include "proto/base/mutant.h"
 
@@ -137,8 +136,7 @@ void sync_keep_commits(struct sync_poll *p)
         if (q == NULL)
             continue;
         q->commits = s->topics[i].commits;
-        q->commits.known = !s->lacks_commits && s->groups_problem == NULL &&
-                           meta_kvorum_at_least(p->task.node->image, META_KVORUM_V13);
+        q->commits.known = !s->lacks_commits && s->groups_problem == NULL;
     }
 }
 

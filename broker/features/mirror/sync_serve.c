@@ -5,7 +5,6 @@
 #include "broker/features/mirror/sync_private.h"
 #include "broker/node/partition/query.h"
 #include "broker/node/partition/partition.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__MirrorOffsets *to)
@@ -20,12 +19,10 @@ static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__
     }
     to->n_log_starts = to->n_last_stables = to->n_held_starts = 0;
     to->n_partitions = to->n_offsets = to->n_source_ends = 0;
-    to->has_demand_bytes = topic != NULL && topic->mirrored != NULL &&
-                           meta_kvorum_at_least(n->image, META_KVORUM_V9);
+    to->has_demand_bytes = topic != NULL && topic->mirrored != NULL;
     if (to->has_demand_bytes)
         to->demand_bytes = node_mirror_demand(n, topic->mirrored->mirror_id);
     to->has_hurries = to->hurries = to->has_demand_bytes &&
-                                    meta_kvorum_at_least(n->image, META_KVORUM_V13) &&
                                     node_mirror_hurries(n, topic->mirrored->mirror_id);
     for (int32_t i = 0; topic != NULL && (size_t)i < topic->partitions_count; i++) {
         struct node_partition *p = node_partition_find(n, &id, i);
@@ -42,8 +39,6 @@ static void add_high_watermarks(struct node *n, struct kb_arena *arena, Kvorum__
         *NODE_PUSH(arena, to->offsets, to->n_offsets) = offset;
         *NODE_PUSH(arena, to->source_ends, to->n_source_ends) = caught_up ? progress.source_end
                                                                           : -1;
-        if (!sync_has_checkpoints(n))
-            continue;
         *NODE_PUSH(arena, to->log_starts, to->n_log_starts) = node_partition_log_start(p);
         *NODE_PUSH(arena, to->last_stables, to->n_last_stables) = node_partition_last_stable(p);
         *NODE_PUSH(arena, to->held_starts, to->n_held_starts) = node_mirror_held_start(p);

@@ -16,7 +16,7 @@ struct sync_partition {
     int64_t caught_up_at; /* the source's end offset as the leader saw it, unless it is behind */
     bool has_at_time;
     int64_t at_time; /* the first offset from the survey's time_ms on; INT64_MAX = there is none */
-    int64_t copy_start, copy_last_stable; /* with high_watermark, from kvorum.version 9 */
+    int64_t copy_start, copy_last_stable; /* with high_watermark */
     int64_t held_start;                   /* if positive, see node_mirror_held_start */
 };
 

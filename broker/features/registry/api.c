@@ -9,7 +9,6 @@
 #include "broker/node/request/audit.h"
 #include "broker/node/request/authorize.h"
 #include "coordinator/metadata/backup/restore.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
 enum { WAIT_MS = 1000, LOOK_AGAIN_MS = 50 };
@@ -201,17 +200,13 @@ static void serve(struct node_request *rq)
     struct node *n = rq->node;
     const struct meta_topic *t = meta_image_topic(n->image, KC_REGISTRY_TOPIC);
     const struct meta_restore *restore = meta_restore_running(n->image);
-    bool supported = meta_kvorum_at_least(n->image, META_KVORUM_V9);
     if (meta_topic_awaits_backup(t) ||
         (t == NULL && restore != NULL && restore->phase <= META_RESTORE_TOPICS))
         postpone(op, "The schema registry waits for a restore. See: kvorum status");
-    else if (supported && t != NULL)
+    else if (t != NULL)
         serve_with_topic(op, t);
     else if (n->fenced || !node_image_is(n, NODE_IMAGE_CURRENT))
         postpone(op, "This broker's metadata is not current.");
-    else if (!supported)
-        api_private_fail(rq, KW_UNSUPPORTED_VERSION,
-                         "The schema registry needs kvorum.version 9. Run: kvorum feature upgrade");
     else if (n->config.controller_only)
         redirect(rq, api_controller_id(rq));
     else

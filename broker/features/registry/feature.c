@@ -20,8 +20,7 @@ static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
 }
 
 static const struct node_message_type messages[] = {
-    NODE_DATA_CALL(REGISTRY_LOOKUP, node_clients_take_forward, FORWARD_RESPONSE, 4,
-                   META_KVORUM_V10),
+    NODE_DATA_CALL(REGISTRY_LOOKUP, node_clients_take_forward, FORWARD_RESPONSE, 4),
 };
 
 static const struct node_api apis[] = {

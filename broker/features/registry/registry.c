@@ -6,7 +6,6 @@
 #include "broker/node/base/notices.h"
 #include "broker/node/task/calls.h"
 #include "coordinator/metadata/mirror/mirror.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/registry/schema_ids.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/mutant.h"
@@ -280,8 +279,7 @@ static int32_t highest_legacy_id(const struct machine *m)
 /* Backups and standby clusters lack this cluster's metadata, so the topic must carry that id. */
 static bool lacks_legacy_mark(const struct machine *m)
 {
-    return !reg_shard_stats(m->state)->has_legacy_mark &&
-           meta_kvorum_at_least(m->task.node->image, META_KVORUM_V10);
+    return !reg_shard_stats(m->state)->has_legacy_mark;
 }
 
 static void mark_legacy_ids(struct machine *m)

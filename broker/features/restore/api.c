@@ -4,7 +4,6 @@
 #include "broker/api/private_api.h"
 #include "broker/api/trash.h"
 #include "broker/features/restore/request.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/quote.h"
 
 struct restore_op {
@@ -70,7 +69,7 @@ static void run(struct node_request *rq, struct restore_op *op)
     op->running = node_restore_request(
         rq->node, op->request,
         (struct node_restore_caller){.admin = node_request_is_restricted(rq) ? &op->admin : NULL,
-                                     .trash = api_trash_period(rq->node, rq->node->image),
+                                     .trash = api_trash_period(rq->node),
                                      .sending = on_sending,
                                      .done = on_done,
                                      .arg = op});
@@ -85,9 +84,7 @@ void api_restore(struct node_request *rq)
         return;
     }
     op->request = rq->message;
-    if (!meta_kvorum_at_least(rq->node->image, META_KVORUM_V8))
-        api_private_fail(rq, KW_UNSUPPORTED_VERSION, META_RESTORE_NEEDS_LEVEL);
-    else if (op->request->action_case == KVORUM__RESTORE_REQUEST__ACTION__NOT_SET)
+    if (op->request->action_case == KVORUM__RESTORE_REQUEST__ACTION__NOT_SET)
         api_private_fail(rq, KW_INVALID_REQUEST, "The request has no known action.");
     else if (op->request->action_case == KVORUM__RESTORE_REQUEST__ACTION_STATUS)
         describe(rq);

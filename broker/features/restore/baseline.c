@@ -3,7 +3,6 @@
 #include <inttypes.h>
 
 #include "broker/features/restore/private.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 #include "proto/kafka/names.h"
 #include "replication/tier/manifest.h"
@@ -184,11 +183,9 @@ void restore_check_compaction(struct restore_ends *all, const Kvorum__BackupTopi
 
 /* ---- what was deleted since ---- */
 
-/* Brokers of earlier releases would derive another index. */
 static bool can_supply(const struct restore_ends *all)
 {
-    return meta_kvorum_at_least(all->task.node->image, META_KVORUM_V10) &&
-           all->baseline->contents->summary->damaged == 0;
+    return all->baseline->contents->summary->damaged == 0;
 }
 
 /* An heir's operator is told to keep only the restored backup, so these objects are copied. */

@@ -4,7 +4,6 @@
 
 #include "broker/features/restore/private.h"
 #include "broker/features/tier/load.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum { UNKNOWN_REPLICATION_FACTOR = 3 };
@@ -213,12 +212,6 @@ void restore_find_newer(struct restore_ends *all)
         (o->topic != NULL && backup_index_topic(index, o->topic) != NULL) ||
         KB_MUTANT("restore-ignores-newer-topics"))
         return;
-    /* Brokers of earlier releases would derive another index. */
-    if (!meta_kvorum_at_least(all->task.node->image, META_KVORUM_V10)) {
-        restore_note(all->index, false, "roll_forward",
-                     "Tiered topics that are newer than the backup need kvorum.version 10.");
-        return;
-    }
     struct newer *w = kb_new(struct newer);
     w->all = all;
     w->area = (struct tier_name){.bootstrap_id = index->summary->bootstrap_id,

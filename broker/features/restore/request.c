@@ -1,8 +1,6 @@
 /* An operator's request: find the backup, load its index, ask for free space, make the plan, and
  * then start or cancel the restore at the controller. */
 #include "broker/features/restore/private.h"
-#include "coordinator/metadata/features.h"
-#include "proto/cluster/levels.h"
 #include "proto/kafka/names.h"
 
 struct node_restore_request {
@@ -308,13 +306,6 @@ static void find_backup(struct node_restore_request *r)
     }
 }
 
-/* The driver would judge the user alone, and then grant it a lasting right or lock it out. */
-static bool would_forget_roles(const struct node_restore_request *r)
-{
-    return r->wanted.topic == NULL && r->caller.admin != NULL && r->caller.admin->roles != NULL &&
-           !meta_kvorum_at_least(r->task.node->image, META_KVORUM_V9);
-}
-
 static void begin(struct node_task *t)
 {
     struct node_restore_request *r = request_of(t);
@@ -323,15 +314,8 @@ static void begin(struct node_task *t)
         send_cancel(r);
     else if (problem != NULL)
         finish(r, KW_INVALID_REQUEST, problem);
-    else if ((r->wanted.has_until_ms || r->wanted.roll_forward) &&
-             !meta_kvorum_at_least(t->node->image, KC_LEVEL_RESTORE_ENDS))
-        finish(r, KW_UNSUPPORTED_VERSION, "--until and --roll-forward need kvorum.version 9.");
     else if (is_repeat(r))
         finish(r, KW_NONE, NULL);
-    else if (would_forget_roles(r))
-        finish(r, KW_UNSUPPORTED_VERSION,
-               "Your token has roles, which a restore of ACLs ignores until the upgrade is "
-               "finalized. Finalize it first, or restore as a super user.");
     else if (kb_bucket_name(t->node->env) == NULL)
         finish(r, KW_INVALID_CONFIG, "This broker has no bucket. " META_BACKUP_SET_BUCKET);
     else

@@ -7,14 +7,12 @@
 #include "broker/features/tier/identity.h"
 #include "broker/features/tier/load.h"
 #include "coordinator/metadata/backup/backup.h"
-#include "coordinator/metadata/features.h"
 #include "proto/cluster/scrub.pb-c.h"
 
 enum { QUEUE_MAX = 4096, UPDATE_CHANGES_MAX = 256, REVIEW_MS = 1000 };
 
 struct tier_findings {
     struct node_task task;
-    struct meta_scrub local; /* below level 9 */
     struct meta_scrub_change *queue;
     size_t count, capacity;
     size_t sent;    /* the first ones, while the update is under way */
@@ -22,11 +20,6 @@ struct tier_findings {
     uint64_t round; /* of the listing that they wait for */
     uint64_t review_ms, reviewed_index;
 };
-
-static bool is_replicated(const struct node *n)
-{
-    return meta_kvorum_at_least(n->image, META_KVORUM_V9);
-}
 
 static struct tier_findings *state_of(struct node *n)
 {
@@ -39,8 +32,7 @@ static struct tier_findings *state_of(struct node *n)
 
 const struct meta_scrub *node_findings(const struct node *n)
 {
-    bool is_local = n->tier != NULL && n->tier->findings != NULL && !is_replicated(n);
-    return is_local ? &n->tier->findings->local : meta_image_scrub(n->image);
+    return meta_image_scrub(n->image);
 }
 
 /* ---- the queue ---- */
@@ -152,17 +144,8 @@ static void flush(struct node *n, struct tier_findings *s)
     int checked = node_tier_bucket_check(n, &why);
     if (checked == -KB_EIO)
         drop_absences(s);
-    if (checked < 0)
-        return;
-    if (is_replicated(n)) {
-        if (confirm_absences(n, s))
-            send_update(n, s);
-        return;
-    }
-    for (size_t i = 0; i < s->count; i++)
-        meta_scrub_change_apply(&s->local, &s->queue[i]);
-    s->count = 0;
-    s->review_ms = 0;
+    if (checked >= 0 && confirm_absences(n, s))
+        send_update(n, s);
 }
 
 /* ---- what readers report ---- */
@@ -294,27 +277,6 @@ void node_findings_note_folders(struct node *n, const struct node_referrer *by,
 
 /* ---- the clock ---- */
 
-/* Only the leader would learn that one is resolved. */
-static void forget_local(struct node *n, struct tier_findings *s)
-{
-    const struct meta_scrub_entries *all = &s->local.lists[META_SCRUB_FINDINGS];
-    for (size_t i = 0; i < all->count; i++) {
-        const struct meta_scrub_entry *f = &all->items[i];
-        const struct meta_partition *m = meta_image_partition(n->image, &f->topic_id, f->partition);
-        if (m == NULL || m->leader != n->config.node_id || !meta_finding_is_in_tier(n->image, f))
-            node_findings_change(n, META_SCRUB_REMOVE, META_SCRUB_FINDINGS, f);
-    }
-}
-
-static void publish_local(struct node *n, struct tier_findings *s)
-{
-    for (enum meta_scrub_list list = 0; list < META_SCRUB_LISTS; list++) {
-        for (size_t i = 0; i < s->local.lists[list].count; i++)
-            node_findings_change(n, META_SCRUB_ADD, list, &s->local.lists[list].items[i]);
-    }
-    meta_scrub_release(&s->local);
-}
-
 void tier_findings_tick(struct node *n, uint64_t now_ms)
 {
     struct tier_findings *s = state_of(n);
@@ -324,11 +286,7 @@ void tier_findings_tick(struct node *n, uint64_t now_ms)
         return;
     s->review_ms = now_ms + REVIEW_MS;
     s->reviewed_index = meta_image_last_index(n->image);
-    if (is_replicated(n))
-        publish_local(n, s);
-    else
-        forget_local(n, s);
-    tier_findings_show(n, !is_replicated(n) || meta_bucket_broker(n->image) == n->config.node_id);
+    tier_findings_show(n, meta_bucket_broker(n->image) == n->config.node_id);
 }
 
 void tier_findings_free(struct node *n)
@@ -337,7 +295,6 @@ void tier_findings_free(struct node *n)
     if (s == NULL)
         return;
     node_task_release(&s->task);
-    meta_scrub_release(&s->local);
     (void)kb_free(s->queue);
     n->tier->findings = kb_free(s);
 }

@@ -2,8 +2,7 @@
 #define FEATURES_TIER_FINDINGS_H
 
 /* Records in the metadata which objects are missing or corrupt (rule 15.14). Changes are queued,
- * and take effect in their order once they are committed. Below kvorum.version 9, a broker keeps
- * those of the tiered partitions that it leads in memory. The broker must have a bucket. */
+ * and take effect in their order once they are committed. The broker must have a bucket. */
 
 #include "coordinator/metadata/backup/scrub.h"
 #include "replication/tier/manifest.h"

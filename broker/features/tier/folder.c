@@ -7,7 +7,6 @@
 #include "broker/features/tier/task_private.h"
 #include "coordinator/metadata/backup/backup.h"
 #include "coordinator/metadata/tier/tier.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/metadata.pb-c.h"
@@ -49,11 +48,6 @@ struct tier_folder {
     struct meta_folder_marker next; /* a repeat uses the same name, so that none pile up */
     char *mismatch;                 /* stays until a listing matches */
 };
-
-static bool has_markers(const struct node *n)
-{
-    return meta_kvorum_at_least(n->image, META_KVORUM_V9) && !KB_MUTANT("folder-keeps-marker");
-}
 
 /* ---- ending a round ---- */
 
@@ -239,7 +233,7 @@ static bool continue_if_matching(struct tier_folder *f)
         r->claims = true;
     /* A broker that has stored no marker leaves the removal of earlier markers to the broker that
      * has. */
-    if (!r->claims || !has_markers(f->task.node) ||
+    if (!r->claims || KB_MUTANT("folder-keeps-marker") ||
         (m.generation >= r->goal && f->next.generation != r->goal))
         finish(f, NULL);
     else if (m.generation >= r->goal)
@@ -341,7 +335,7 @@ static void list(struct tier_folder *f)
 static bool needs_claim(const struct tier_folder *f)
 {
     return f->claimed == 0 || f->wanted > f->begun ||
-           (f->found.generation == 0 && has_markers(f->task.node));
+           (f->found.generation == 0 && !KB_MUTANT("folder-keeps-marker"));
 }
 
 static void begin_after(struct tier_folder *f, uint64_t pause_ms)
@@ -441,7 +435,7 @@ bool tier_folder_tick(struct node *n)
         begin_after(f, VALID_MS); /* each round lists the whole tier */
     else if (needs_claim(f))
         begin_after(f, UNASKED_MS);
-    else if (has_markers(n) && meta_bucket_broker(n->image) == n->config.node_id)
+    else if (!KB_MUTANT("folder-keeps-marker") && meta_bucket_broker(n->image) == n->config.node_id)
         begin_after(f, WATCH_MS);
     else
         begin_after(f, found_latest(f) ? VALID_MS : UNASKED_MS + interval_ms);

@@ -5,7 +5,6 @@
 #include <stdlib.h>
 
 #include "coordinator/metadata/backup/backup.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/trash.h"
 #include "proto/base/err.h"
@@ -171,7 +170,7 @@ bool tier_folder_listing_is_newer(const struct tier_folder_listing *l,
 {
     const struct meta_folder_marker m = meta_folder_marker(image);
     /* A claim stores the next marker before its commit, and deletes the previous one after it. */
-    bool may_claim = meta_kvorum_at_least(image, META_KVORUM_V9) && tier_folder_listing_has(l, m);
+    bool may_claim = tier_folder_listing_has(l, m);
     if (l->newest.generation > m.generation + may_claim) {
         tier_marker_format(meta_bucket_folder(image), l->newest, ret);
         return true;

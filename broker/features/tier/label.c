@@ -2,7 +2,6 @@
 
 #include "broker/node/base/defaults.h"
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/features.h"
 #include "proto/cluster/unpack.h"
 
 static void add_configs(struct node *n, const struct meta_topic *from, struct kb_arena *arena,
@@ -45,8 +44,6 @@ Kvorum__BackupTopic node_describe_topic(struct node *n, const struct meta_topic 
 void node_tier_label(struct node *n, const struct meta_topic *from, struct kb_buf *ret)
 {
     struct kb_arena arena;
-    if (!meta_kvorum_at_least(n->image, META_KVORUM_V10))
-        return;
     kb_arena_init(&arena, SIZE_MAX / 2);
     Kvorum__BackupTopic t = node_describe_topic(n, from, &arena);
     t.has_partition_count = true;

@@ -14,7 +14,7 @@ struct meta_topic;
 /* Without partitions. It borrows from the image and the arena, which must not refuse. */
 Kvorum__BackupTopic node_describe_topic(struct node *n, const struct meta_topic *from,
                                         struct kb_arena *arena);
-/* Appends the label, or nothing below kvorum.version 10. backup_label_parse reads it. */
+/* Appends the label. backup_label_parse reads it. */
 void node_tier_label(struct node *n, const struct meta_topic *from, struct kb_buf *ret);
 
 #endif

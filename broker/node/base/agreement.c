@@ -5,7 +5,6 @@
 
 #include "broker/node/base/defaults.h"
 #include "broker/node/base/notices.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mutant.h"
 
 enum {
@@ -81,11 +80,6 @@ void node_agreement_take(struct node *n, int32_t id, const struct node_opinion *
     n->agreement->count_ms = 0;
 }
 
-void node_agreement_forget(struct node *n, int32_t id)
-{
-    *find_or_add(n->agreement, id) = (struct agreement_member){.id = id};
-}
-
 bool node_agreement_asks(struct node *n, int32_t id)
 {
     struct agreement_member *m = find_or_add(n->agreement, id);
@@ -95,19 +89,7 @@ bool node_agreement_asks(struct node *n, int32_t id)
     return true;
 }
 
-bool node_gives_opinions(struct meta_supported supported)
-{
-    return supported.range[META_FEATURE_KVORUM].max >= META_KVORUM_V10;
-}
-
 /* ---- majorities ---- */
-
-bool node_abstains(const struct node *n, const struct meta_broker *b)
-{
-    return !meta_kvorum_at_least(n->image, META_KVORUM_V10) &&
-           (b == NULL || !node_gives_opinions(node_config_supported(&n->config)) ||
-            !node_gives_opinions(meta_supported_of(b->features, b->features_count)));
-}
 
 struct census {
     struct agreement_poll *poll;
@@ -121,8 +103,6 @@ static void add_node(const struct node *n, int32_t id, struct census *c)
     const struct agreement_member *m = find(n->agreement, id);
     if (m != NULL && m->has_clock && c->poll->count < AGREEMENT_NODES_MAX)
         c->poll->heard[c->poll->count++] = m;
-    else if (node_abstains(n, b))
-        c->poll->abstentions++;
     else if (b == NULL || !b->fenced || meta_image_is_voter(n->image, id))
         c->awaited++;
     else
@@ -133,7 +113,7 @@ void agreement_poll(const struct node *n, struct agreement_poll *ret)
 {
     struct census c = {.poll = ret};
     const struct meta_voter *voters = NULL;
-    ret->count = ret->abstentions = 0;
+    ret->count = 0;
     ret->majority = 1;
     ret->alone = false;
     if (n->image == NULL || meta_image_cluster_id(n->image) == NULL)

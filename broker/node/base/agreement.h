@@ -25,16 +25,11 @@ void node_own_opinion(struct node *n, struct node_opinion *ret);
 /* A peer gave this opinion within the last took_ms. It counts until the next one replaces it. */
 void node_agreement_take(struct node *n, int32_t id, const struct node_opinion *o,
                          uint64_t took_ms);
-/* The peer runs a release without opinions. */
-void node_agreement_forget(struct node *n, int32_t id);
 /* Whether to ask this peer now. If so, the request counts as sent. */
 bool node_agreement_asks(struct node *n, int32_t id);
-bool node_gives_opinions(struct meta_supported supported);
 
 /* The peer's last opinion, or NULL. Valid until the next call of any function above. */
 const struct node_opinion *node_opinion_of(const struct node *n, int32_t id);
-/* Whether no opinion is to be expected. b is the node's registration, or NULL. */
-bool node_abstains(const struct node *n, const struct meta_broker *b);
 
 /* The time is unknown, or on a broker the defaults are. */
 bool node_awaits_agreement(struct node *n);

@@ -27,9 +27,8 @@ struct node_agreement {
 struct agreement_poll {
     const struct agreement_member *heard[AGREEMENT_NODES_MAX];
     size_t count;
-    size_t majority;    /* at least 1; may exceed count */
-    size_t abstentions; /* nodes of older releases */
-    bool alone;         /* all other nodes are fenced, and none was heard */
+    size_t majority; /* at least 1; may exceed count */
+    bool alone;      /* all other nodes are fenced, and none was heard */
 };
 void agreement_poll(const struct node *n, struct agreement_poll *ret);
 /* Sorts the values, and returns the one at this place, counted from 1. */

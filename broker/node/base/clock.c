@@ -16,7 +16,6 @@ enum {
 /* Times relative to this node's clock. */
 struct verdict {
     bool known;
-    bool unchecked;     /* there are other nodes, but they all abstain */
     bool alone;         /* the time is known only from the metadata (rule 19.8) */
     int64_t reached_ms; /* a majority has reached this time, ... */
     int64_t steady_ms;  /* ... and this one without its jumps */
@@ -151,8 +150,7 @@ void agreed_clock_count(struct node *n)
     own->offset_min_ms = own->offset_max_ms = c->own.offset_ms;
     own->opinion.jumped_ms = jumped_ms(n, UINT64_MAX);
     agreement_poll(n, &poll);
-    *v = (struct verdict){.known = poll.count >= poll.majority,
-                          .unchecked = poll.count == 1 && poll.abstentions > 0};
+    *v = (struct verdict){.known = poll.count >= poll.majority};
     if (poll.count == 0)
         return;
     compare_with_own(c, &poll);
@@ -214,7 +212,7 @@ static bool is_known(const struct node *n)
 static int64_t due_offset_ms(struct node *n, uint64_t age_ms)
 {
     const struct verdict *v = &n->agreement->clock->verdict;
-    if (v->unchecked || KB_MUTANT("agree-jump-holds-new-records"))
+    if (KB_MUTANT("agree-jump-holds-new-records"))
         return v->steady_ms;
     int64_t own_ms = -jumped_ms(n, age_ms < COORD_CLOCK_MEMORY_MS ? age_ms + SPREAD_MS : age_ms);
     if (KB_MUTANT("agree-expires-by-own-clock"))

@@ -312,8 +312,7 @@ struct meta_supported node_config_supported(const struct node_config *c)
     if (c->kvorum_version_max != 0)
         s.range[META_FEATURE_KVORUM].max = c->kvorum_version_max;
     for (size_t i = 0; i < META_FEATURE_COUNT; i++) {
-        if (s.range[META_FEATURE_KVORUM].max < meta_feature_table[i].kvorum_min ||
-            (c->features_withheld >> i & 1) != 0)
+        if ((c->features_withheld >> i & 1) != 0)
             s.range[i].max = s.range[i].min;
     }
     return s;

@@ -134,9 +134,6 @@ struct node_api {
     int16_t version_min; /* accepted; ApiVersions advertises what proto/kafka/api.h says */
     int16_t version_max;
     bool forward; /* runs at the active controller; other brokers pass it on */
-    /* The kvorum.version that the controller's build must support to know this API; 0 = any. With
-     * an older controller, fail is called with UNSUPPORTED_VERSION. */
-    int16_t controller_level;
     struct node_access access;
     void (*handle)(struct node_request *rq);
     /* Answer with this Kafka error: denied, or no controller in time. NULL: close instead. */

@@ -7,7 +7,6 @@
 #include "broker/node/base/notices.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/config/settings.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/log.h"
 #include "proto/base/mutant.h"
 #include "proto/base/quote.h"
@@ -141,7 +140,7 @@ static int32_t raise_to_all_files(const struct node *n, struct meta_deletion_def
             raise_to_file(n, b, file, d);
         /* Once the cluster's defaults are recorded, they stand in for the unknown file of a node
          * that has only just joined. */
-        else if (cluster_defaults(n) == NULL && !b->controller_only && !node_abstains(n, b))
+        else if (cluster_defaults(n) == NULL && !b->controller_only)
             unknown = b->id;
     }
     return unknown;
@@ -357,13 +356,11 @@ static bool report_key(struct node *n, const struct meta_broker *self, enum meta
     }
     print_value(&d->own, key, own);
     print_value(&d->applied, key, applied);
-    const bool is_dynamic = meta_kvorum_at_least(n->image, meta_setting(name).level);
     if (node_notice_set(n, name, NODE_NOTICE_WARNING,
                         "it keeps more than its file says: %s is %s instead of %s, because of "
                         "another or an earlier file. If this file is wrong, correct it. To apply "
-                        "its value on all brokers now, %srun: %s",
+                        "its value on all brokers now, run: %s",
                         name, applied[0] != '\0' ? applied : "empty", own,
-                        is_dynamic ? "" : "finalize the upgrade and ",
                         KW_COMMAND("kvorum config set broker all %s=%s", name, own)))
         kb_log_warn("node", "event=deletion_held key=%s file_value=%s applied_value=%s", name,
                     KB_QUOTE(own), KB_QUOTE(applied));

@@ -5,9 +5,9 @@
  * cluster's value and the value in this node's config file. These defaults take the place of the
  * file's, so a topic's config and a dynamic config override them.
  *
- * Below kvorum.version 12, the files of all brokers count. Below 11, their values come from the
- * nodes' opinions (agreement.h), and nothing is deleted while one of them is unknown (rule
- * 19.7). */
+ * Until the cluster has recorded that a node's own file suffices, the files of all brokers count.
+ * Before its first record, their values come from the nodes' opinions (agreement.h), and nothing is
+ * deleted while one of them is unknown (rule 19.7). */
 
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/deletion.h"

@@ -3,7 +3,6 @@
 
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/config/settings.h"
-#include "coordinator/metadata/features.h"
 
 struct meta_static_configs node_static_configs(const struct node *n)
 {
@@ -40,7 +39,7 @@ void node_static_configs_init(struct node *n)
 
 bool node_writes_schemas(const struct node *n)
 {
-    return n->config.registry_listener != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V9);
+    return n->config.registry_listener != NULL;
 }
 
 bool node_image_assigns(struct node *n, const struct kb_uuid *topic_id, int32_t index)

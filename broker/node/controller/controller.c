@@ -589,9 +589,8 @@ static void take_heartbeat(struct node *n, const struct node_message *msg)
     k->body.heartbeat.has_round = 1;
     k->body.heartbeat.round = q->round;
     k->body.heartbeat.unreachable_voters = k->unreachable_voters;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V5))
-        k->body.heartbeat.n_unreachable_voters =
-            node_peers_unreachable_voters(n, k->unreachable_voters);
+    k->body.heartbeat.n_unreachable_voters = node_peers_unreachable_voters(n,
+                                                                           k->unreachable_voters);
     command_submit(k, &result);
     for (size_t i = 0; answer.error == KW_NONE && i < q->n_refusing; i++)
         node_peer_refuses(n, q->refusing[i]);

@@ -210,18 +210,16 @@ static enum meta_handover progress_of(const struct handover *h, uint64_t now_ms)
 enum meta_handover node_handovers_request(void *arg, const struct meta_partition *p, bool automatic)
 {
     struct node_handovers *all = arg;
-    const struct meta_image *image = all->node->image;
-    const bool must_succeed = automatic && meta_kvorum_at_least(image, META_KVORUM_V13);
-    const struct key key = {p->topic->id, p->index, p->leader_epoch, must_succeed};
+    const struct key key = {p->topic->id, p->index, p->leader_epoch, automatic};
     uint64_t now_ms = node_now(all->node);
     struct handover *h = NULL;
-    if (!meta_kvorum_at_least(image, META_KVORUM_V12) || KB_MUTANT("outage-handover-not-requested"))
+    if (KB_MUTANT("outage-handover-not-requested"))
         return META_HANDOVER_DONE;
     forget_before(all, now_ms);
     HASH_FIND(hh, all->table, &key, sizeof(key), h);
     if (h != NULL)
         return progress_of(h, now_ms);
-    struct request *r = unsent_request(all, p->leader, must_succeed);
+    struct request *r = unsent_request(all, p->leader, automatic);
     h = kb_new(struct handover);
     *h = (struct handover){.key = key, .request = r, .next = r->first};
     r->first = h;

@@ -6,7 +6,6 @@
 #include "broker/node/controller/private.h"
 #include "broker/node/peer/rpc.h"
 #include "broker/node/quorum/quorum.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/trash.h"
 #include "coordinator/metadata/update.h"
 
@@ -182,8 +181,6 @@ static int16_t decide(struct node *n, const Kvorum__UpdateRequest *q, const stru
     const struct meta_broker *b = meta_image_broker(image, q->node_id);
     if (q->term != ctl->term)
         return KW_NOT_CONTROLLER;
-    if (!meta_kvorum_at_least(image, META_KVORUM_V8))
-        return KW_UNSUPPORTED_VERSION;
     if (b == NULL || b->epoch != q->broker_epoch)
         return KW_STALE_BROKER_EPOCH;
     if (q->kind == NODE_UPDATE_DIRECTORY)

@@ -56,12 +56,6 @@ static uint64_t key_without_host(struct group_reader reader)
     return key_of(&reader);
 }
 
-/* Earlier releases do not spare such keys. */
-static bool has_keys_without_host(const struct node *n)
-{
-    return meta_kvorum_at_least(n->image, META_KVORUM_V11);
-}
-
 /* Returns whether the key is new. */
 static bool mention(struct kb_map *map, uint64_t key, uint64_t now_ms)
 {
@@ -185,8 +179,7 @@ bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t part
 
 static bool is_failing_over(struct node *n)
 {
-    return node_failover_until(n, LOAD_MS) > node_now(n) &&
-           meta_kvorum_at_least(n->image, META_KVORUM_V10);
+    return node_failover_until(n, LOAD_MS) > node_now(n);
 }
 
 /* Records would make kafkajs commit to the dead broker. It backs off after each such failure, and
@@ -211,7 +204,6 @@ struct keys {
 
 struct announcement {
     struct keys stranded, spared;
-    bool without_host;
     bool failed_over; /* the shard that is being listed */
 };
 
@@ -228,8 +220,7 @@ static void add_reader(void *arg, const struct group_reader *reader)
     struct announcement *a = arg;
     struct keys *keys = reader->is_stranded && a->failed_over ? &a->stranded : &a->spared;
     add_key(keys, key_of(reader));
-    if (a->without_host)
-        add_key(keys, key_without_host(*reader));
+    add_key(keys, key_without_host(*reader));
 }
 
 static bool is_loading(const struct node *n)
@@ -271,9 +262,9 @@ static void send_to_peers(struct node *n, Kvorum__StrandedConsumers *body)
 static void announce(struct node_task *t)
 {
     struct node *n = t->node;
-    struct announcement a = {.without_host = has_keys_without_host(n)};
+    struct announcement a = {0};
     struct coord_hints *h = (struct coord_hints *)t;
-    if (!meta_kvorum_at_least(n->image, META_KVORUM_V10) || n->config.controller_only)
+    if (n->config.controller_only)
         return;
     for (const struct coord_shard *s = NULL; (s = coord_next(n, &coord_groups, s)) != NULL;) {
         a.failed_over = has_fenced_replica(s);

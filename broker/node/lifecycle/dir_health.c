@@ -379,13 +379,11 @@ static void describe_health(struct node_dir *d, Kvorum__PeerDirectoryHealth *w)
     w->has_stall_ms = w->has_full = true;
     w->stall_ms = stall_ms(d);
     w->full = d->full;
-    if (d->state == NODE_DIR_ONLINE && meta_kvorum_at_least(d->node->image, META_KVORUM_V13)) {
+    if (d->state == NODE_DIR_ONLINE) {
         w->has_free_bytes = w->has_total_bytes = true;
         w->free_bytes = log_dir_volume(d->store)->free_bytes;
         w->total_bytes = log_dir_volume(d->store)->total_bytes;
     }
-    if (!meta_kvorum_at_least(d->node->image, META_KVORUM_V6))
-        return;
     struct meta_disk_sample sample = node_disk_speed_sample(d, &d->health->speed, w->stall_ms);
     w->has_append_wait_us = w->has_durable_bytes = sample.wait_us != 0;
     w->append_wait_us = sample.wait_us;

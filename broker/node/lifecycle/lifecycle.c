@@ -91,7 +91,7 @@ static Kvorum__PeerEndpoint *endpoint_new(struct kb_arena *a, const struct node_
 }
 
 /* Peers may be unable to resolve the machine's name, so the host that Kafka's brokers would use
- * follows it. Older releases try only the first. */
+ * follows it. */
 static void fill_peer_endpoints(struct node *n, struct kb_arena *a, Kvorum__RegisterRequest *q)
 {
     const struct node_listener_config *inter = node_inter_broker_listener(n);
@@ -231,14 +231,7 @@ static void register_if_due(struct node *n)
     if (!can_register(n) || !n->dirs_recorded ||
         (node_partitions_have_copies(n) && !node_image_is(n, NODE_IMAGE_NEWEST)))
         return;
-    /* An older controller would take this node for a broker and assign replicas to it. */
-    if (!n->config.controller_only || meta_kvorum_at_least(n->image, META_KVORUM_V3))
-        send_registration(n);
-    else if (node_image_is(n, NODE_IMAGE_LEVEL) && meta_image_brokers_count(n->image) > 0)
-        kb_log_rate_warn(
-            &n->lifecycle->rate, node_now(n), "lifecycle",
-            "event=registration_waits why=\"process.roles=controller needs "
-            "kvorum.version 3; run with the broker role until the upgrade is finalized\"");
+    send_registration(n);
 }
 
 /* The leader changed, took office, or its link opened: it must hear from us (8.3). */
@@ -393,7 +386,7 @@ static void on_beat_answer(void *arg, const Kvorum__PeerMessage *answer, struct 
     y->unreachable_voters_count = 0;
     for (size_t i = 0; i < r->n_unreachable_voters && i < NODE_VOTERS_MAX; i++)
         y->unreachable_voters[y->unreachable_voters_count++] = r->unreachable_voters[i];
-    if (y->leaving_ms != 0 && !r->fenced) { /* below level 5, the closed link fences it */
+    if (y->leaving_ms != 0 && !r->fenced) { /* the closed link fences it */
         stop_finish(n);
     } else if (y->want_stop && r->may_stop && y->may_stop_ms == 0) {
         y->may_stop_ms = node_now(n);
@@ -434,17 +427,14 @@ static void beat(struct node *n)
                      n->state != NODE_STOPPING;
     q.has_want_stop = 1;
     q.want_stop = y->want_stop;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V5)) {
-        q.has_stopped = q.stopped = y->leaving_ms != 0;
-        q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
-    }
+    q.has_stopped = q.stopped = y->leaving_ms != 0;
+    q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
     kb_arena_init(&arena, 1U << 20);
     node_dirs_describe_health(n, &arena, &q);
     q.dead_links = dead;
     q.n_dead_links = node_dead_links(n, dead, now_ms);
     q.refusing = refusing;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V11))
-        q.n_refusing = node_refusing_peers(n, refusing);
+    q.n_refusing = node_refusing_peers(n, refusing);
     y->beat_sent_ms = now_ms;
     (void)node_call_send(n, (struct node_call){.node_id = node_quorum_leader_id(n),
                                                .request = &m,

@@ -130,8 +130,7 @@ static void warn_unclean_default(const struct node *n)
             "node",
             "event=unclean_election_enabled topic=* possible_loss=true why=\"with "
             "unclean.leader.election.enable=true, a replica that lacks acknowledged records may "
-            "become leader%s\"",
-            meta_kvorum_at_least(n->image, META_KVORUM_V2) ? "" : " once the upgrade is finalized");
+            "become leader\"");
 }
 
 static void warn_of_unreplicated_offsets(const struct node *n)

@@ -11,17 +11,10 @@
 
 enum { REVIEW_MS = 1000 };
 
-static bool is_first_copy(const struct node *n, const struct meta_partition *m)
-{
-    /* Below kvorum.version 13, the metadata cannot tell whether a mirror has caught up. */
-    return meta_partition_is_first_copy(m) &&
-           (meta_topic_is_from_backup(m->topic) || meta_kvorum_at_least(n->image, META_KVORUM_V13));
-}
-
 bool node_is_first_copy(const struct node_partition *p)
 {
     return meta_mirrored_topics_count(p->node->image) > 0 &&
-           is_first_copy(p->node, node_partition_metadata(p));
+           meta_partition_is_first_copy(node_partition_metadata(p));
 }
 
 static bool is_crowded_at(struct node *n, const struct meta_partition *m, int32_t follower_id)

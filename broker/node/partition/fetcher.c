@@ -104,11 +104,9 @@ static void set_report(struct node_fetcher_entry *e, bool report)
  * -------------------------------------------------------------------------------------- */
 
 /* Rule 9.9: a full follower still needs its leader's high watermark and log start offset. */
-static bool can_decline_records(const struct node *n)
+static bool can_decline_records(void)
 {
-    if (KB_MUTANT("full-follower-waits"))
-        return false;
-    return meta_kvorum_at_least(n->image, META_KVORUM_V6);
+    return !KB_MUTANT("full-follower-waits");
 }
 
 static bool is_crowded(const struct node_dir *d)
@@ -120,7 +118,7 @@ static bool is_crowded(const struct node_dir *d)
 static bool must_yield(const struct node_fetcher_entry *e)
 {
     const struct node_partition *p = e->partition;
-    return is_crowded(p->dir) && can_decline_records(p->node) &&
+    return is_crowded(p->dir) && can_decline_records() &&
            node_is_added_copy(p, e->answer.high_watermark);
 }
 
@@ -130,7 +128,7 @@ static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct nod
     struct rep_fetch_target t;
     if (!rep_fetch_position(p->rep, &t) || t.leader != e->fetcher->peer->id)
         return NULL;
-    bool without_records = ((p->dir->full || p->dir->hung) && can_decline_records(p->node)) ||
+    bool without_records = ((p->dir->full || p->dir->hung) && can_decline_records()) ||
                            must_yield(e);
     /* The leader sends no more records until it gets the next position. */
     size_t allowed = without_records
@@ -231,7 +229,7 @@ static uint64_t renewal_ms(const struct fetcher *f)
         return UINT64_MAX;
     if (f->calls.count == 0 || f->streamed_bytes >= RENEW_BYTES)
         return 0;
-    return node_stream_enabled(f->node) ? f->requested_ms + RENEW_MS : UINT64_MAX;
+    return f->requested_ms + RENEW_MS;
 }
 
 static void fetcher_send(struct fetcher *f)
@@ -301,7 +299,7 @@ static uint64_t list_crowded(const struct node *n, ProtobufCBinaryData *ids, siz
     uint64_t disks = 0;
     *ret_count = 0;
     for (const struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
-        if (!is_crowded(d) || !meta_kvorum_at_least(n->image, META_KVORUM_V13))
+        if (!is_crowded(d))
             continue;
         disks |= UINT64_C(1) << d->disk;
         ids[(*ret_count)++] = kc_uuid_field(&d->id);
@@ -471,7 +469,7 @@ static bool entry_append(struct node_fetcher_entry *e)
                                         (rep_is_in_isr(p->rep) ? LOG_APPEND_LIVE : 0),
                                     &appended);
         log_space_set_copying(p->log, false);
-        if (r == LOG_APPEND_NO_SPACE && can_decline_records(n))
+        if (r == LOG_APPEND_NO_SPACE && can_decline_records())
             break;
         if (r == LOG_APPEND_BUSY || r == LOG_APPEND_NO_SPACE)
             return false;

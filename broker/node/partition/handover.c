@@ -2,7 +2,6 @@
 
 #include "broker/node/base/timeouts.h"
 #include "broker/node/partition/private.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/minmax.h"
 
 enum {
@@ -89,8 +88,7 @@ static bool advance_handover(struct node *n, struct handover_wait *w, const stru
 /* Whether the controller should wait longer. It learns that halfway through its wait. */
 static bool is_still_copying(struct node *n, const struct handover_wait *w)
 {
-    if (w->must_succeed || node_now(n) < w->began_ms + NODE_HANDOVER_MS / 2 ||
-        !meta_kvorum_at_least(n->image, META_KVORUM_V13))
+    if (w->must_succeed || node_now(n) < w->began_ms + NODE_HANDOVER_MS / 2)
         return false;
     for (size_t i = 0; i < w->count; i++) {
         const struct item *item = &w->items[i];

@@ -105,9 +105,8 @@ void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules 
     if (ret->batch_bytes_max > p->node->config.request_bytes_max) /* followers take no more */
         ret->batch_bytes_max = p->node->config.request_bytes_max;
     ret->record_bytes_max = c->max_decompressed_message_bytes;
-    /* The first release cannot compact a batch that decompresses to more, and coordinators load
-     * their topics on the state loop. */
-    if (!meta_kvorum_at_least(p->node->image, META_KVORUM_V2) || meta_topic_name_internal(p->topic))
+    /* Coordinators load their topics on the state loop. */
+    if (meta_topic_name_internal(p->topic))
         ret->output_bytes_max = p->node->config.request_bytes_max;
     ret->now_ms = node_wall_ms(p->node);
     if (c->delivery_delay_ms > 0 && !KB_MUTANT("delay-stamps-clock-jump"))

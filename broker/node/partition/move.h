@@ -1,8 +1,8 @@
 #ifndef NODE_PARTITION_MOVE_H
 #define NODE_PARTITION_MOVE_H
 
-/* Moves replicas to other directories of this broker, one at a time (rule 9.14). Needs
- * kvorum.version 9. A restart forgets the moves that have not finished. */
+/* Moves replicas to other directories of this broker, one at a time (rule 9.14).
+ * A restart forgets the moves that have not finished. */
 
 #include "broker/node/partition/partition.h"
 

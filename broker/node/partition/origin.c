@@ -43,7 +43,7 @@ static void set_origin(struct node_partition *p, struct log_origin o)
 {
     struct node *n = p->node;
     if ((n->dirs_count == 1 && kb_uuid_is_zero(&p->origin.file.directory_id)) ||
-        meta_kvorum_stored(n->image) < META_KVORUM_V9)
+        meta_kvorum_stored(n->image) < META_STORED_V9)
         return;
     o.node_id = n->config.node_id;
     o.directory_id = p->dir->id;

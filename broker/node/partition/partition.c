@@ -414,45 +414,17 @@ void node_partitions_start(struct node_dir *d, const struct log_dir_found *found
     recovery_done(d);
 }
 
-static bool is_where_assigned(const struct node_partition *p)
-{
-    const struct meta_partition *m = meta_image_partition(p->node->image, &p->topic_id, p->index);
-    return node_dir_assigned(p->node, m) == p->dir;
-}
-
-/* Of two copies, the one to report comes first. */
-static int report_order(const void *a, const void *b)
-{
-    const struct node_partition *x = *(struct node_partition *const *)a;
-    const struct node_partition *y = *(struct node_partition *const *)b;
-    int order = memcmp(&x->key, &y->key, sizeof(x->key));
-    if (order == 0)
-        order = (int)is_where_assigned(y) - (int)is_where_assigned(x);
-    if (order == 0)
-        order = (y->reported_epoch > x->reported_epoch) - (y->reported_epoch < x->reported_epoch);
-    return order != 0 ? order : (int)x->dir->disk - (int)y->dir->disk;
-}
-
-/* No log of a failed directory, and below kvorum.version 9 only one of each replica. Returns their
- * number. */
+/* No log of a failed directory. Returns their number. */
 static size_t list_reported(struct node *n, struct node_partition **ret)
 {
     size_t count = 0;
-    size_t kept = 0;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
         const struct node_partition *switching = node_move_switching(n, &p->topic_id, p->index);
         if (switching != NULL ? p == switching : !p->hidden)
             ret[count++] = p;
     }
-    if (!node_partitions_have_copies(n) || meta_kvorum_at_least(n->image, META_KVORUM_V9))
-        return count;
-    qsort(ret, count, sizeof(void *), report_order);
-    for (size_t i = 0; i < count; i++) {
-        if (kept == 0 || memcmp(&ret[kept - 1]->key, &ret[i]->key, sizeof(ret[i]->key)) != 0)
-            ret[kept++] = ret[i];
-    }
-    return kept;
+    return count;
 }
 
 static Kvorum__PeerLogReport *report_of(struct node_partition *p, const struct node_dir *d,

@@ -200,7 +200,7 @@ void node_partition_withdraw(struct node_partition *p, enum rep_fail_reason reas
 /* Recovers the log at p->dir_log, which this process has closed, cleanly or not. */
 void node_partition_reopen(struct node_partition *p, bool clean);
 /* Asks the controller to assign the replica to d, unless the partition changes first. Only the
- * image tells the outcome, so repeat the call until it does. Needs kvorum.version 9. */
+ * image tells the outcome, so repeat the call until it does. */
 void node_assign_directory(struct node_dir *d, const struct meta_partition *m);
 void node_directory_wishes_free(struct node *n);
 void node_disk_wait_begin(struct node_partition *p, struct node_disk_wait *w,

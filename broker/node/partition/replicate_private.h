@@ -91,7 +91,6 @@ void node_follow_free(struct follow *f);
  * Larger transfers gain nothing from saving a request. */
 enum { NODE_STREAM_WINDOW_BYTES = 512 << 10 };
 
-bool node_stream_enabled(const struct node *n);
 /* If all of the response just built may be streamed, move its partitions' positions past it and
  * return true. The caller must then send it without ending the poll. Otherwise nothing changes. */
 bool node_stream_advance(struct session *s);

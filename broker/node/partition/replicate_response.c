@@ -598,7 +598,7 @@ void node_replicate_respond(struct session *s)
         return;
     }
     /* Records in an overtaken poll would cause another overtaking request, and so on. */
-    if (s->next_id != 0 && node_stream_enabled(s->link->node)) {
+    if (s->next_id != 0) {
         send_answer(s);
         return;
     }

@@ -2,11 +2,6 @@
 #include "broker/node/partition/replicate_private.h"
 #include "proto/base/mutant.h"
 
-bool node_stream_enabled(const struct node *n)
-{
-    return n->image != NULL && meta_kvorum_at_least(n->image, META_KVORUM_V4);
-}
-
 /* A follower that rewound may have rejected a corrupt batch. The leader detects that only when a
  * request repeats the previous one's offset. A follower's throttle also needs requests. */
 static bool may_stream(const struct follow *f)
@@ -19,8 +14,7 @@ static bool may_stream(const struct follow *f)
 bool node_stream_advance(struct session *s)
 {
     size_t count = 0;
-    if (s->served == NULL || s->streamed_bytes + s->payload.size > NODE_STREAM_WINDOW_BYTES ||
-        !node_stream_enabled(s->link->node))
+    if (s->served == NULL || s->streamed_bytes + s->payload.size > NODE_STREAM_WINDOW_BYTES)
         return false;
     for (const struct follow *f = s->served; f != NULL && may_stream(f); f = f->next_served)
         count++;

@@ -3,7 +3,6 @@
 
 #include "broker/node/partition/move.h"
 #include "broker/node/partition/private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/recover.h"
 #include "coordinator/metadata/survey.h"
 #include "coordinator/metadata/trash.h"
@@ -33,8 +32,7 @@ bool node_trash_wants(const struct node_partition *p)
         t = meta_trash_find(image, &p->topic_id);
         return t != NULL && !was_written_since(p, t);
     }
-    return (t->restored_epoch > 0 ||
-            (meta_recovery_epoch(image) > 0 && meta_kvorum_at_least(image, META_KVORUM_V6))) &&
+    return (t->restored_epoch > 0 || meta_recovery_epoch(image) > 0) &&
            strcmp(t->name, p->topic) != 0;
 }
 
@@ -44,7 +42,6 @@ static struct node_dir *find_moved(struct node *n, const struct kb_uuid *topic_i
     const struct meta_partition *m = meta_image_partition(n->image, topic_id, index);
     struct node_dir *own = node_dir_assigned(n, m);
     if (own == NULL || own->state != NODE_DIR_ONLINE || !meta_partition_awaits_request(m) ||
-        !meta_kvorum_at_least(n->image, META_KVORUM_V9) ||
         log_trash_find(own->store, topic_id, index) != NULL ||
         node_partition_find_any(n, topic_id, index) != NULL ||
         node_move_switching(n, topic_id, index) != NULL)
@@ -183,8 +180,7 @@ void node_trash_tick(struct node_dir *d, uint64_t now_ms)
         now_ms < t->check_ms)
         return;
     t->check_ms = now_ms + CHECK_MS;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V6))
-        log_trash_enable(d->store);
+    log_trash_enable(d->store);
     struct log_trash_totals totals = log_trash_totals(d->store);
     if (totals.changes != t->changes_seen)
         node_partitions_path_freed(n); /* a replica may have waited for an entry to go */

@@ -126,7 +126,7 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     ret->body.n_features = node_wire_features_fill(&n->config, &ret->features);
     ret->body.features = ret->features.list;
     if (!node_floor_is_below(n))
-        ret->features.items[META_FEATURE_KVORUM].level_min = META_KVORUM_V1;
+        ret->features.items[META_FEATURE_KVORUM].level_min = META_KVORUM_FIRST;
     fill_voters(n, ret);
     fill_identity(n, &ret->body);
     n->network->handler->describe(n, &ret->body);

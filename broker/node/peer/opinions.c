@@ -9,9 +9,7 @@
 static struct node_link *link_to(struct node_peer *p)
 {
     struct node_link *l = node_peer_link(p, NODE_CONTROL);
-    if (l == NULL)
-        l = node_peer_link(p, NODE_DATA);
-    return l != NULL && node_gives_opinions(l->peer_supported) ? l : NULL;
+    return l != NULL ? l : node_peer_link(p, NODE_DATA);
 }
 
 static void send_opinion(struct node_peer *p, Kvorum__Opinion *body)
@@ -21,7 +19,7 @@ static void send_opinion(struct node_peer *p, Kvorum__Opinion *body)
     m.body_case = KVORUM__PEER_MESSAGE__BODY_OPINION;
     m.opinion = body;
     body->has_asked_ms = body->has_asker = 1;
-    if (l != NULL && node_gives_opinions(node_config_supported(&p->node->config)))
+    if (l != NULL)
         node_link_send(l, &m, NULL);
 }
 
@@ -45,10 +43,7 @@ void node_opinions_tick(struct node *n)
 
 void node_opinions_link_open(struct node *n, struct node_peer *p)
 {
-    if (node_gives_opinions(p->supported))
-        ask(n, p);
-    else
-        node_agreement_forget(n, p->id);
+    ask(n, p);
 }
 
 static void respond(struct node *n, struct node_peer *p, const Kvorum__Opinion *request)

@@ -18,14 +18,6 @@ static void add_leader_address(struct node *n, Kvorum__Ping *ping)
     ping->has_leader_port = ping->leader_host != NULL;
 }
 
-/* A quorum recovery changes them at any feature level. */
-static bool voters_may_change(const struct node *n)
-{
-    const uint64_t *ids = NULL;
-    return n->network->required_levels.level[META_FEATURE_KVORUM] >= META_KVORUM_V3 ||
-           meta_image_previous_founding_ids(n->image, &ids) > 0;
-}
-
 /* received: the ping that this one responds to, or NULL. A response gets one only if that has
  * hints, which a node without any outgoing link can get in no other way. */
 static void send_ping(struct node_link *l, uint64_t sequence, const Kvorum__Ping *received)
@@ -46,8 +38,7 @@ static void send_ping(struct node_link *l, uint64_t sequence, const Kvorum__Ping
     body.sequence = sequence;
     body.has_leader_id = 1;
     body.leader_id = l->node->network->handler->quorum(l->node).leader_id;
-    if (voters_may_change(l->node))
-        add_leader_address(l->node, &body);
+    add_leader_address(l->node, &body);
     body.has_commit_index = 1;
     body.commit_index = meta_image_last_index(l->node->image);
     node_link_send(l, &m, NULL);
@@ -65,8 +56,7 @@ void node_link_report_receiving(struct node_link *l)
     m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
     m.ping = &body;
     body.has_receiving = body.receiving = true;
-    if (meta_kvorum_at_least(l->node->image, META_KVORUM_V12))
-        node_link_send(l, &m, NULL);
+    node_link_send(l, &m, NULL);
 }
 
 void node_links_take_ping(struct node *n, const struct node_message *msg)
@@ -94,6 +84,6 @@ void node_peer_announce_leader(struct node_peer *p)
     struct node *n = p->node;
     struct node_link *data = node_peer_link(p, NODE_DATA);
     if (!p->voter && data != NULL && node_peer_link(p, NODE_CONTROL) == NULL &&
-        voters_may_change(n) && n->network->handler->quorum(n).leader_id == n->config.node_id)
+        n->network->handler->quorum(n).leader_id == n->config.node_id)
         node_link_ping(data, 0);
 }

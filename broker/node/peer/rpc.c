@@ -219,7 +219,7 @@ bool node_call_send(struct node *n, struct node_call call)
     KB_ASSERT(type->calls_max > 0);
     uint64_t id = ++n->network->call_id;
     struct node_pending_call *c = call.done != NULL ? call_new(n, type, &call, id) : NULL;
-    bool sent = !n->freeing && (type->level == 0 || meta_kvorum_at_least(n->image, type->level));
+    bool sent = !n->freeing;
     n->network->sending++;
     if (sent && call.node_id == n->config.node_id)
         serve_locally(n, type, &call, id);

@@ -62,16 +62,15 @@ struct node_message_type {
     /* The other fields are for requests. */
     Kvorum__PeerMessage__BodyCase response;
     size_t calls_max; /* the request is not sent while its link has this many unanswered ones */
-    int16_t level;    /* the request is not sent below this kvorum.version */
     /* Offsets of the body's fields that must match the link's hello (rule 1.4); 0 = none. */
     size_t node_id_at, incarnation_at;
 };
 /* The core's or a feature's row for this body_case, or NULL. */
 const struct node_message_type *node_message_type(const struct node_peer_handler *h, size_t body);
 /* The row of a request on the sender's data link, which may use 1/share of the link's calls. */
-#define NODE_DATA_CALL(body, handler, result, share, since)                                        \
+#define NODE_DATA_CALL(body, handler, result, share)                                               \
     [KVORUM__PEER_MESSAGE__BODY_##body] = {NODE_ON_SENDERS_DATA, handler,                          \
                                            KVORUM__PEER_MESSAGE__BODY_##result,                    \
-                                           NODE_PEER_RPCS_MAX / (share), since}
+                                           NODE_PEER_RPCS_MAX / (share)}
 
 #endif

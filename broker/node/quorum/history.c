@@ -62,8 +62,8 @@ void node_history_describe(struct node *n, Kvorum__PeerHello *h)
     h->last_term = raft_core_term_at(q->core, status.last_index);
     h->has_barred = h->barred = status.barred;
     /* Below that level, an only voter may have sent entries that it had not synced. */
-    h->has_last_crc = meta_kvorum_stored(n->image) >= META_KVORUM_V10 ||
-                      q->appended_levels[META_FEATURE_KVORUM].level >= META_KVORUM_V10;
+    h->has_last_crc = meta_kvorum_stored(n->image) >= META_STORED_V10 ||
+                      q->appended_levels[META_FEATURE_KVORUM].level >= META_STORED_V10;
     h->last_crc = quorum_checksums_find(&q->checksums, status.last_index);
 }
 

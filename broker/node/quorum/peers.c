@@ -48,7 +48,7 @@ void node_peers_prune(struct node *n)
 {
     size_t cursor = 0;
     struct node_peer *p = NULL;
-    if (!knows_current_voters(n) || !meta_kvorum_at_least(n->image, META_KVORUM_V3))
+    if (!knows_current_voters(n))
         return;
     while ((p = node_peer_next(n, &cursor)) != NULL) {
         if (meta_image_is_voter(n->image, p->id))

@@ -1,7 +1,6 @@
 #include "broker/node/quorum/relocation.h"
 
 #include "broker/node/quorum/recovery_file.h"
-#include "coordinator/metadata/features.h"
 #include "replication/log/dir/offline.h"
 #include "replication/log/format/names.h"
 #include "replication/log/format/text.h"
@@ -18,7 +17,7 @@ static struct log_dir_log *metadata_log(const struct node *n)
 void quorum_origin_write(struct node *n)
 {
     struct kb_buf text = {0};
-    if (n->broker_epoch == 0 || !meta_kvorum_at_least(n->image, META_KVORUM_V9))
+    if (n->broker_epoch == 0)
         return;
     int64_t durable = log_dir_mark_get(metadata_log(n), LOG_DIR_DURABLE);
     log_origin_format(&(struct log_origin){.node_id = n->config.node_id,

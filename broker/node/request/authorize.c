@@ -90,17 +90,6 @@ int32_t node_allowed_operations(const struct node_request *rq, enum kw_acl_resou
     return operations;
 }
 
-bool node_controller_may_miss_denial(const struct node_request *rq)
-{
-    const struct meta_image *image = rq->node->image;
-    const struct node_access *access = &rq->api_->access;
-    if (!node_request_is_restricted(rq) || meta_kvorum_at_least(image, META_KVORUM_V9) ||
-        !meta_acls_deny_roles(image, rq->roles))
-        return false;
-    node_audit_denial(rq, access->operation, access->resource, KW_STR("*"), "not_finalized");
-    return true;
-}
-
 /* ---- admission ---- */
 
 /* Delays a request while the broker's ACLs may be stale. An old image could allow what has been
@@ -143,14 +132,8 @@ bool node_request_admit(struct node_request *rq, const struct node_api *api)
         node_request_wait_for_acls(rq);
         return false;
     }
-    if (api->forward && !node_quorum_is_leader(n)) {
-        /* The controller checks, but one of version 1 would not. Such a cluster has no ACLs. */
-        if (rq->forward_ != NULL || rq->acl_mode == NODE_ACL_ALLOW_BY_DEFAULT ||
-            meta_kvorum_at_least(n->image, META_KVORUM_V2))
-            return true;
-        node_audit_denial(rq, access->operation, access->resource, KW_STR("*"), "not_finalized");
-        return deny(rq, api, "Only super users are authorized until the upgrade is finalized.");
-    }
+    if (api->forward && !node_quorum_is_leader(n))
+        return true; /* the controller checks */
     if (access->check == NODE_CHECK_IN_HANDLER || node_authorize_cluster(rq, access->operation))
         return true;
     char why[80];

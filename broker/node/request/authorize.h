@@ -13,9 +13,6 @@ bool node_request_admit(struct node_request *rq, const struct node_api *api);
 
 /* How this node's settings treat a principal with these roles (may be NULL). */
 enum node_acl_mode node_acl_mode_of(const struct node *n, const char *principal, const char *roles);
-/* Whether the controller might ignore a Deny entry for one of the request's roles, because the
- * upgrade is not finalized. Such a request must not be forwarded. Logs the denial. */
-bool node_controller_may_miss_denial(const struct node_request *rq);
 /* Take the request and dispatch it again when the image has changed; reject it after 5 s. */
 void node_request_wait_for_acls(struct node_request *rq);
 /* TOPIC_AUTHORIZATION_FAILED for a topic, and so on. */

@@ -154,13 +154,6 @@ static void forward_try(struct forward *f)
         node_request_dispatch(forward_end(f));
         return;
     }
-    if (node_controller_may_miss_denial(f->rq)) {
-        struct node_request *rq = forward_end(f);
-        node_request_fail(rq, (int)node_denial_error(rq->api_->access.resource),
-                          "A Deny ACL names one of your roles, and an older controller would "
-                          "ignore it. The upgrade must be finalized first.");
-        return;
-    }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_REQUEST;
     m.forward_request = &q;
     q.has_first_attempt_index = f->rq->first_attempt_index != 0;

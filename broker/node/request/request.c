@@ -204,13 +204,6 @@ void node_request_retry_later(struct node_request *rq)
         node_request_free(rq);
 }
 
-static bool controller_is_too_old(struct node *n, const struct node_api *api)
-{
-    const struct node_peer *p = node_peer_find(n, node_quorum_leader_id(n));
-    return p != NULL && p->incarnation != 0 &&
-           p->supported.range[META_FEATURE_KVORUM].max < api->controller_level;
-}
-
 static void reject_version(struct node_request *rq, const struct node_api *api)
 {
     const struct kw_api *known = kw_api_find(api->key);
@@ -240,10 +233,7 @@ static void serve_command(struct node_request *rq)
     if (api->handle_locally != NULL && rq->forward_ == NULL && !rq->checked_locally &&
         api->handle_locally(rq))
         return;
-    if (api->controller_level != 0 && controller_is_too_old(rq->node, api))
-        node_request_fail(rq, KW_UNSUPPORTED_VERSION,
-                          "The controller runs an older release: upgrade every node first.");
-    else if (!node_quorum_is_leader(rq->node))
+    if (!node_quorum_is_leader(rq->node))
         node_request_retry_later(rq);
     else
         api->handle(rq);

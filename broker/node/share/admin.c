@@ -192,8 +192,7 @@ static void ask_leader(struct node_share_admin_call *c, int32_t broker_id)
 {
     struct share_call call = {.kind = SHARE_CALL_HIGH_WATERMARKS, .broker_id = broker_id};
     struct share_items items = {0};
-    if (meta_kvorum_at_least(c->node->image, META_KVORUM_V13))
-        call.group = c->group; /* with a group, the leader also reports the group's locks */
+    call.group = c->group; /* with a group, the leader also reports the group's locks */
     for (size_t i = 0; i < c->count; i++) {
         const struct meta_partition *m = meta_image_partition(c->node->image, &c->items[i].topic_id,
                                                               c->items[i].partition);

@@ -51,11 +51,6 @@ struct command {
     struct coord_effects fx;
 };
 
-static bool counts_topics(const struct node *n)
-{
-    return meta_kvorum_at_least(n->image, META_KVORUM_V13);
-}
-
 static int32_t partitions_of(const void *image, const struct kb_uuid *topic_id)
 {
     const struct meta_topic *t = meta_image_topic_by_id(image, topic_id);
@@ -65,7 +60,7 @@ static int32_t partitions_of(const void *image, const struct kb_uuid *topic_id)
 static void count_topic(struct command *cmd, const struct kb_uuid *topic_id)
 {
     const struct coordinator *c = cmd->coordinator;
-    if (!counts_topics(c->node) || kb_uuid_equal(&cmd->counted_topic, topic_id))
+    if (kb_uuid_equal(&cmd->counted_topic, topic_id))
         return;
     cmd->counted_topic = *topic_id;
     share_shard_count_topic(c->state, cmd->group, topic_id, partitions_of(c->node->image, topic_id),
@@ -125,11 +120,9 @@ static bool add_summary(void *arg, const struct share_stored *s)
         return true; /* the share partition has no start offset yet */
     result->offset = share_partition_start(&p);
     result->finished = p.end_offset - result->offset - p.unfinished;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V13)) {
-        result->has_idle_ms = true;
-        result->idle_ms = (int64_t)(node_now(n) - s->replayed_ms);
-        result->has_awaits_dead_letters = result->awaits_dead_letters = p.has_dead_letters;
-    }
+    result->has_idle_ms = true;
+    result->idle_ms = (int64_t)(node_now(n) - s->replayed_ms);
+    result->has_awaits_dead_letters = result->awaits_dead_letters = p.has_dead_letters;
     share_partition_release(&p);
     return true;
 }
@@ -276,15 +269,10 @@ static void committed(void *machine, size_t records)
     send_responses(c, c->committed, KW_NONE);
 }
 
-static bool must_count_topics(const struct coordinator *c)
-{
-    return !c->topics_counted && counts_topics(c->node);
-}
-
 static uint64_t deadline(const void *machine)
 {
     const struct coordinator *c = machine;
-    return c->topics_deleted || must_count_topics(c) ? 0 : UINT64_MAX;
+    return c->topics_deleted || !c->topics_counted ? 0 : UINT64_MAX;
 }
 
 static bool is_deleted(const void *image, const struct kb_uuid *topic_id)
@@ -299,7 +287,7 @@ static void tick(void *machine, struct coord_now now, struct coord_effects *fx)
     (void)now;
     /* The topics are also counted here, not only when a share partition is loaded, because a
      * running group may load none before its topic grows. */
-    if (must_count_topics(c)) {
+    if (!c->topics_counted) {
         share_shard_count_topics(c->state, partitions_of, c->node->image, fx);
         c->topics_counted = true;
     }
@@ -312,13 +300,11 @@ static void metadata_changed(struct node *n, const struct meta_delta *delta)
 {
     struct coord_shard *s = NULL;
     bool deleted = delta->all;
-    bool finalized = counts_topics(n) && !n->share_groups->counts_topics;
-    n->share_groups->counts_topics = counts_topics(n);
     for (size_t i = 0; i < delta->topics_count; i++)
         deleted |= (delta->topics[i].changes & META_TOPIC_REMOVED) != 0;
-    while ((deleted || finalized) && (s = coord_next(n, &coord_share_state, s)) != NULL) {
+    while (deleted && (s = coord_next(n, &coord_share_state, s)) != NULL) {
         struct coord_effects none; /* schedules the tick */
-        ((struct coordinator *)coord_machine(s))->topics_deleted |= deleted;
+        ((struct coordinator *)coord_machine(s))->topics_deleted = true;
         coord_effects_init(&none);
         coord_submit(s, &none);
     }

@@ -39,7 +39,6 @@ struct node_share_groups {
     struct kb_timer *tick; /* armed while there are groups */
     LIST_HEAD(, node_share_admin_call) admin_calls;
     size_t dead_letter_writers;
-    bool counts_topics; /* coordinator.c: counts_topics() as of the last change of the metadata */
     struct kb_log_rate dead_letter_rate;
     struct kb_log_rate write_rate;
 };

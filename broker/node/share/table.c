@@ -10,8 +10,7 @@ enum {
 
 bool node_share_enabled(const struct node *n)
 {
-    return meta_kvorum_at_least(n->image, META_KVORUM_V3) &&
-           meta_feature_finalized(n->image, META_FEATURE_SHARE) >= 1;
+    return meta_feature_finalized(n->image, META_FEATURE_SHARE) >= 1;
 }
 
 size_t node_share_memory_bytes(const struct node *n)

@@ -26,16 +26,6 @@ void node_txn_free(struct node *n)
     n->transactions = kb_free(n->transactions);
 }
 
-bool node_txn_is_disabled(struct node *n)
-{
-    if (node_required_levels(n).level[META_FEATURE_KVORUM] >= META_KVORUM_V2 ||
-        !node_image_is(n, NODE_IMAGE_FOLLOWING))
-        return false;
-    kb_log_rate_warn(&n->transactions->disabled_rate, node_now(n), "transactions",
-                     "event=transactions_disabled why=\"%s\"", NODE_TXN_DISABLED_TEXT);
-    return true;
-}
-
 const struct txn_shard *node_txn_state(const struct coord_shard *s)
 {
     const struct node_txn_driver *d = coord_machine(s);
@@ -153,10 +143,8 @@ static void keep_polling(struct node_txn_driver *d)
 void node_txn_run(struct node *n, struct node_txn_op *op)
 {
     enum kw_error error = KW_COORDINATOR_NOT_AVAILABLE;
-    struct coord_shard *s = NULL;
     op->driver_ = NULL;
-    if (meta_kvorum_at_least(n->image, META_KVORUM_V2))
-        s = coord_find_writable(n, &coord_transactions, op->command.id, &error);
+    struct coord_shard *s = coord_find_writable(n, &coord_transactions, op->command.id, &error);
     if (s == NULL) {
         fail(op, error);
         return;

@@ -17,7 +17,6 @@ TAILQ_HEAD(verify_calls, verify_call);
 
 struct node_transactions {
     struct node_fairness fairness; /* of new transactional ids */
-    struct kb_log_rate disabled_rate;
     struct kb_log_rate marker_rate;
     /* verify.c: requests to send in the next event, and after NODE_TXN_RETRY_MS. */
     struct verify_calls unsent, failed;

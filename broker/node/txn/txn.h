@@ -8,16 +8,10 @@
 #include "coordinator/transactions/shard.h"
 
 #define NODE_TRANSACTIONS_TOPIC "__transaction_state"
-#define NODE_TXN_DISABLED_TEXT                                                                     \
-    "Transactions need kvorum.version 2. Upgrade all nodes, then run: kvorum feature upgrade"
 
 extern const struct coord_type coord_transactions;
 /* NULL unless the shard is active. */
 const struct txn_shard *node_txn_state(const struct coord_shard *s);
-
-/* True, with a warning in the log, if the cluster is known not to be finalized. False while this
- * broker's metadata may be stale, because clients treat the refusal as fatal. */
-bool node_txn_is_disabled(struct node *n);
 
 /* One command for the shard of its transactional id. */
 struct node_txn_op {

@@ -73,8 +73,7 @@ static void send_call(struct verify_call *call)
 {
     struct node *n = call->node;
     drop_lost_leaderships(call);
-    /* Retriable: the producer's coordinator may know of a higher level before this node does. */
-    if (call->count == 0 || node_txn_is_disabled(n)) {
+    if (call->count == 0) {
         finish(call, NULL, KW_COORDINATOR_NOT_AVAILABLE);
         return;
     }

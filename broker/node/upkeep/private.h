@@ -106,8 +106,6 @@ void node_savepoints_forget(const struct node_partition *p);
 void node_scrub_forget(const struct node_partition *p);
 
 enum { UPKEEP_UNREADABLE_MS = 5000 }; /* read errors that last this long count as corruption */
-/* No range can be fetched, so a corrupt replica copies its whole log. */
-bool node_upkeep_must_copy_all(const struct node_partition *p);
 /* A checksum failed at this offset, in this generation of the log. p may be NULL. */
 void node_upkeep_corrupt(struct node_partition *p, uint32_t generation, int64_t offset);
 /* Reads keep failing there, and no range can be fetched instead. */

@@ -3,18 +3,11 @@
 
 enum { UNREAD_MS = 30000 }; /* a place that nobody has tried for so long is forgotten */
 
-/* Below kvorum.version 6 no range can be fetched, so a replica copies its whole log if it can. */
-bool node_upkeep_must_copy_all(const struct node_partition *p)
-{
-    return !meta_kvorum_at_least(node_partition_node(p)->image, META_KVORUM_V6) &&
-           node_partition_node(p)->broker_epoch != 0 && node_partition_other_copies(p) > 0;
-}
-
 void node_upkeep_corrupt(struct node_partition *p, uint32_t generation, int64_t offset)
 {
     if (!node_partition_is_open(p) || log_generation(log_of(p)) != generation)
         return;
-    if (node_upkeep_must_copy_all(p) || node_partition_is_damaged(p))
+    if (node_partition_is_damaged(p))
         node_partition_damaged(p, generation, offset);
     else
         node_repair_suspect(p, offset);
@@ -70,9 +63,6 @@ void node_upkeep_read_ended(struct node_partition *p, const struct log_read *r, 
         node_upkeep_corrupt(p, log_generation(log_of(p)), r->offset);
     } else if (result == -KB_EIO && node_partition_role(p) == REP_LEADER &&
                stays_unreadable(p, r->offset)) {
-        if (node_upkeep_must_copy_all(p))
-            node_upkeep_unreadable(p, r->offset);
-        else
-            node_repair_suspect(p, r->offset);
+        node_repair_suspect(p, r->offset);
     }
 }

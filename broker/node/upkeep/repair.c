@@ -81,10 +81,6 @@ static char *remedy(const struct node_repair *r)
     case NODE_REPAIR_NOT_WRITTEN:
         return kb_strdup("Another replica has these records, but the segment cannot be rewritten. "
                          "Free as much disk space as that file takes.");
-    case NODE_REPAIR_NEEDS_LEVEL:
-        return kb_strdup("No other replica is in sync, and repairing from one that is not needs "
-                         "kvorum.version 6. Start the other brokers, or run: kvorum feature "
-                         "upgrade");
     }
     return kb_strdup("The broker is fetching these records from another replica.");
 }
@@ -126,9 +122,10 @@ static void log_ranges(const struct node_partition *p)
 static void log_obstacle(const struct node_repair *r)
 {
     static const char *const names[] = {
-        [NODE_REPAIR_NO_COPY] = "no_copy",           [NODE_REPAIR_UNREACHABLE] = "unreachable",
-        [NODE_REPAIR_INCOMPATIBLE] = "incompatible", [NODE_REPAIR_NOT_WRITTEN] = "not_written",
-        [NODE_REPAIR_NEEDS_LEVEL] = "needs_level",
+        [NODE_REPAIR_NO_COPY] = "no_copy",
+        [NODE_REPAIR_UNREACHABLE] = "unreachable",
+        [NODE_REPAIR_INCOMPATIBLE] = "incompatible",
+        [NODE_REPAIR_NOT_WRITTEN] = "not_written",
     };
     const struct node_partition *p = r->partition;
     struct log_range first;
@@ -301,8 +298,7 @@ static bool resolve_front(struct node_repair *r, struct node_repair_outcome outc
     struct log_range range;
     if (!log_front_in_doubt(log_of(p), &range))
         return false;
-    bool nowhere = outcome.obstacle == NODE_REPAIR_NEEDS_LEVEL ||
-                   (outcome.obstacle == NODE_REPAIR_NO_COPY && !outcome.offered) ||
+    bool nowhere = (outcome.obstacle == NODE_REPAIR_NO_COPY && !outcome.offered) ||
                    KB_MUTANT("removal-skipped-unasked");
     if (nowhere && range.from == log_start_offset(log_of(p)) && node_log_start_skip(p, range.to)) {
         kb_log_warn("repair", "event=start_raised tp=%s from=%lld to=%lld reason=no_copy",
@@ -339,8 +335,7 @@ void node_repair_attempt_ended(struct node_repair *r, struct node_repair_outcome
     update_notice(r);
     if (node_partition_other_copies(p) == 0)
         return;
-    if (outcome.obstacle == NODE_REPAIR_NEEDS_LEVEL ||
-        (outcome.obstacle == NODE_REPAIR_INCOMPATIBLE && outcome.intact_copy) ||
+    if ((outcome.obstacle == NODE_REPAIR_INCOMPATIBLE && outcome.intact_copy) ||
         KB_MUTANT("repair-discards-without-copy"))
         copy_whole_log(p);
     else if (another_should_lead(r))

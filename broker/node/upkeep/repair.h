@@ -13,7 +13,6 @@ enum node_repair_obstacle {
     NODE_REPAIR_UNREACHABLE,  /* a replica that may have them did not respond */
     NODE_REPAIR_INCOMPATIBLE, /* a replica has them, but the two logs must not be mixed (2.15) */
     NODE_REPAIR_NOT_WRITTEN,  /* a good copy arrived, but it could not be written */
-    NODE_REPAIR_NEEDS_LEVEL,  /* there are other replicas, but kvorum.version is below 6 */
 };
 enum node_repair_obstacle node_repair_obstacle(const struct node_partition *p);
 

@@ -346,7 +346,6 @@ static void send_request(struct node_repair_attempt *a)
     struct node_partition *p = a->partition;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ReadRangeRequest rq = KVORUM__READ_RANGE_REQUEST__INIT;
-    KB_ASSERT(meta_kvorum_at_least(a->task.node->image, META_KVORUM_V6));
     m.body_case = KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST;
     m.read_range_request = &rq;
     rq.has_topic_id = rq.has_partition = rq.has_from_offset = rq.has_to_offset = rq.has_scrub = 1;
@@ -405,8 +404,5 @@ void node_repair_attempt_start(struct node_repair *r)
             a->sources[a->sources_count++] = m->replicas[i];
     }
     a->sources[a->sources_count++] = MIRROR_SOURCE;
-    if (a->sources_count > 1 && !meta_kvorum_at_least(n->image, META_KVORUM_V6))
-        finish(a, (struct node_repair_outcome){.obstacle = NODE_REPAIR_NEEDS_LEVEL});
-    else
-        request_from(a, 0);
+    request_from(a, 0);
 }

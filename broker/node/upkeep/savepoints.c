@@ -87,7 +87,7 @@ static void save_if_due(struct node_task *task)
     struct node *n = task->node;
     uint64_t now_ms = node_now(n);
     int saves = 0;
-    if (node_partitions_closing(n) || meta_kvorum_stored(n->image) < META_KVORUM_V9 ||
+    if (node_partitions_closing(n) || meta_kvorum_stored(n->image) < META_STORED_V9 ||
         must_wait(t, now_ms))
         return;
     t->due_ms = now_ms;

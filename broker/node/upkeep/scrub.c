@@ -116,8 +116,6 @@ static void read_failed(struct node_scrub *s, struct node_partition *p, int resu
     /* The repair reads the rest of this segment. */
     s->read.offset =
         node_partition_segment(p, node_partition_segment_at(p, s->suspect)).next_offset;
-    if (node_upkeep_must_copy_all(p))
-        s->partition = NULL;
     node_upkeep_corrupt(p, log_generation(log_of(p)), s->suspect);
 }
 

@@ -123,8 +123,6 @@ void node_trim_next(struct node_dir *d)
     struct node *n = d->node;
     struct candidate best = {0};
     uint64_t now_ms = node_now(n);
-    if (!meta_kvorum_at_least(n->image, META_KVORUM_V6))
-        return;
     for (struct node_partition *p = node_partition_first(n); p != NULL;
          p = node_partition_next(p)) {
         if (node_partition_dir(p) != d)
@@ -189,8 +187,7 @@ void node_trim_early(struct node_dir *d)
 {
     struct node *n = d->node;
     struct candidate best = {0};
-    if (node_now(n) < n->upkeep->early_trim_ms[d->disk] ||
-        !meta_kvorum_at_least(n->image, META_KVORUM_V6))
+    if (node_now(n) < n->upkeep->early_trim_ms[d->disk])
         return;
     n->upkeep->early_trim_ms[d->disk] = node_now(n) + EARLY_PAUSE_MS;
     bool almost_full = is_almost_full(d);

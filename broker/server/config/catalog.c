@@ -2,6 +2,7 @@
 
 #include "broker/server/config/config_keys.h"
 #include "coordinator/metadata/config/config_keys.h"
+#include "coordinator/metadata/floor.h"
 
 static json_t *valid_values(const struct meta_key *key)
 {
@@ -33,9 +34,9 @@ static json_t *description(const struct meta_key *key)
                         doc != NULL ? " " : "", doc != NULL ? doc : "");
 }
 
-static json_t *dynamic_level(const struct meta_key *key)
+static json_t *dynamic_level(void)
 {
-    return key->level != 0 ? json_sprintf("%d", key->level) : json_null();
+    return json_sprintf("%d", META_KVORUM_FLOOR);
 }
 
 static json_t *broker_entry(struct meta_key key)
@@ -44,7 +45,7 @@ static json_t *broker_entry(struct meta_key key)
                      key.info.name, "documentation", description(&key), "type",
                      types[key.info.type], "values", valid_values(&key), "default",
                      key.info.default_value, "kafka_default", key.kafka_default, "dynamic_level",
-                     dynamic_level(&key));
+                     key.dynamic ? dynamic_level() : json_null());
 }
 
 static json_t *dynamic_entry(const char *kind, const struct meta_key *key)
@@ -53,7 +54,7 @@ static json_t *dynamic_entry(const char *kind, const struct meta_key *key)
     return json_pack("{s:s, s:s, s:s, s:s, s:s, s:s?, s:o}", "kind", kind, "name", info->name,
                      "documentation", info->doc, "type", types[info->type], "default",
                      info->default_value, "broker_key", info->broker_name, "dynamic_level",
-                     dynamic_level(key));
+                     dynamic_level());
 }
 
 static json_t *refused_if(const struct srv_refused_key *key)

@@ -40,8 +40,6 @@ struct meta_acl_client {
 };
 /* Whether the entry's principal is the client's user, one of its roles, or everyone. */
 bool meta_acl_names_client(const struct kw_acl *acl, const struct meta_acl_client *client);
-/* Whether any Deny entry names one of the roles. Scans all entries. */
-bool meta_acls_deny_roles(const struct meta_image *image, const char *roles);
 struct meta_acl_decision {
     bool allowed;
     bool has_acls;             /* some entry, for whichever principal, covers the resource */

@@ -2,7 +2,6 @@
 
 #include "coordinator/metadata/admin_private.h"
 #include "coordinator/metadata/extension.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/image_private.h"
 
 /* Entries that the filters of one request may examine; keeps it to tens of milliseconds. */
@@ -62,9 +61,6 @@ static struct meta_verdict create_one(struct change *c, const struct kw_acl *acl
     const struct meta_acls *acls = &c->image->acls;
     const char *problem = meta_acl_problem(acl);
     size_t bytes = meta_acl_text_bytes(acl);
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V2))
-        return refusal(KW_UNSUPPORTED_VERSION, "ACLs need kvorum.version 2. Upgrade every node, "
-                                               "then run: kvorum feature upgrade");
     if (problem != NULL)
         return refusal(KW_INVALID_REQUEST, problem);
     bool present = meta_acls_has_at(acls, meta_acls_lower_bound(acls, acl, META_ACL_BY_ALL), acl,

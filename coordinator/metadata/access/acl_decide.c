@@ -124,16 +124,6 @@ bool meta_acl_names_client(const struct kw_acl *acl, const struct meta_acl_clien
            kw_roles_contain(client->roles, kw_str_view(acl->principal));
 }
 
-bool meta_acls_deny_roles(const struct meta_image *image, const char *roles)
-{
-    for (size_t i = 0; roles != NULL && i < image->acls.count; i++) {
-        const struct kw_acl *acl = image->acls.entries[i];
-        if (acl->permission == KW_ACL_DENY && kw_roles_contain(roles, kw_str_view(acl->principal)))
-            return true;
-    }
-    return false;
-}
-
 /* Tries one name for each Allow entry. No entry contains a NUL, so a prefix followed by NUL stands
  * for the names under it that no more specific entry covers. */
 bool meta_acl_allows_some(const struct meta_image *image, const struct meta_acl_client *client,

@@ -3,7 +3,6 @@
 
 #include "coordinator/metadata/address.h"
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/access/quota.h"
 #include "proto/base/err.h"
 
@@ -210,8 +209,6 @@ static struct meta_verdict alter_entity(struct alteration *a,
 {
     const struct meta_quota *old = meta_quota_find_entity(a->image, q);
     bool changed = false;
-    if (q->ip.data != NULL && !meta_kvorum_at_least(a->image, META_KVORUM_V8))
-        return meta_need_level(a->image, a->arena, META_KVORUM_V8);
     if (old != NULL)
         *q = *old;
     struct meta_verdict v = apply_ops(e, a->arena, q);
@@ -272,11 +269,6 @@ int meta_controller_alter_quotas(struct meta_controller *c,
                                  struct kb_arena *arena, struct meta_result *result,
                                  struct kw_alter_client_quotas_response *ret)
 {
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V3))
-        return meta_refuse_quotas(
-            req, arena, KW_UNSUPPORTED_VERSION,
-            "quotas need kvorum.version 3: upgrade every node, then run kvorum feature upgrade",
-            ret);
     struct alteration a = {c->image, arena, &result->records, c->image->quotas.count};
     size_t count = (size_t)req->entries_count;
     struct meta_quota *quotas = kb_arena_new_array(arena, struct meta_quota, count);

@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/access/scram.h"
 #include "proto/base/err.h"
 #include "proto/base/quote.h"
@@ -193,11 +192,6 @@ int meta_controller_alter_scram(struct meta_controller *c,
                                 struct kb_arena *arena, struct meta_result *result,
                                 struct kw_alter_user_scram_credentials_response *ret)
 {
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V2))
-        return meta_refuse_scram(req, arena, KW_UNSUPPORTED_VERSION,
-                                 "SCRAM users need kvorum.version 2. Upgrade every node, then run: "
-                                 "kvorum feature upgrade",
-                                 ret);
     if (changes_count(req) > META_SCRAM_CHANGES_MAX)
         return meta_refuse_scram(
             req, arena, KW_INVALID_REQUEST,
@@ -220,7 +214,7 @@ int meta_controller_alter_scram(struct meta_controller *c,
 void meta_controller_seed_scram(struct meta_controller *c, const struct ks_credential *credentials,
                                 size_t count, struct meta_result *result)
 {
-    if (meta_scram_ever_used(c->image) || !meta_kvorum_at_least(c->image, META_KVORUM_V2))
+    if (meta_scram_ever_used(c->image))
         return;
     for (size_t i = 0; i < count; i++) {
         struct meta_scram_record record;

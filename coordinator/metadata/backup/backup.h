@@ -8,8 +8,6 @@
 #include "coordinator/metadata/bucket/folder.h"
 #include "coordinator/metadata/image.h"
 
-#define META_BACKUP_NEEDS_LEVEL                                                                    \
-    "Backups need kvorum.version 8. Upgrade every node, then run: kvorum feature upgrade"
 #define META_BACKUP_SET_BUCKET                                                                     \
     "Set kvorum.bucket.dir or rsm.config.storage.s3.bucket.name on every broker."
 #define META_BACKUP_NOT_FOUND                                                                      \

@@ -6,7 +6,6 @@
 
 #include "coordinator/metadata/backup/backup_private.h"
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/backup/restore.h"
 #include "coordinator/metadata/tier/tier.h"
 #include "coordinator/metadata/update.h"
@@ -43,9 +42,7 @@ void meta_controller_backup_create(struct meta_controller *c, const struct meta_
             return;
         }
     }
-    if (!meta_kvorum_at_least(c->image, KC_LEVEL_BACKUPS)) {
-        refuse(ret, KW_UNSUPPORTED_VERSION, META_BACKUP_NEEDS_LEVEL);
-    } else if (without >= 0 && wanted->token != 0) { /* a scheduled one fails, and so is seen */
+    if (without >= 0 && wanted->token != 0) { /* a scheduled one fails, and so is seen */
         refuse(ret, KW_INVALID_CONFIG, "Broker %d has no bucket. " META_BACKUP_SET_BUCKET, without);
     } else if (running != NULL) {
         ret->backup = *running;

@@ -8,8 +8,6 @@
 #include "coordinator/metadata/access/acl.h"
 #include "coordinator/metadata/mirror/mirror.h"
 
-#define META_RESTORE_NEEDS_LEVEL                                                                   \
-    "A restore needs kvorum.version 8. Upgrade every node, then run: kvorum feature upgrade"
 #define META_RESTORE_IS_RUNNING "Another restore is running. Wait for it to finish, or cancel it."
 #define META_RESTORE_USES_BACKUP                                                                   \
     "The backup is being restored. Wait for the restore to finish, or cancel it."

@@ -1,6 +1,5 @@
 /* The controller's decisions about a restore: its start, its steps, the seals and its end. */
 #include "coordinator/metadata/backup/backup.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "coordinator/metadata/backup/restore_state_private.h"
 #include "coordinator/metadata/update.h"
@@ -123,7 +122,7 @@ static struct meta_verdict begin(struct meta_restore_command *k,
     head.options = b->head->options;
     head.principal = b->head->principal;
     head.host = b->head->host;
-    head.roles = meta_kvorum_at_least(k->c->image, KC_LEVEL_ROLES) ? b->head->roles : NULL;
+    head.roles = b->head->roles;
     head.has_request_id = head.has_phase = head.has_started_ms = 1;
     head.request_id = b->head->request_id;
     head.phase = head.options->topic != NULL ? META_RESTORE_TOPICS : META_RESTORE_SETTINGS;

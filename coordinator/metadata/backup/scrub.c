@@ -193,7 +193,7 @@ struct meta_scrub *meta_scrub_copy(const struct meta_scrub *from)
     return to;
 }
 
-void meta_scrub_release(struct meta_scrub *s)
+static void release(struct meta_scrub *s)
 {
     for (size_t i = 0; i < META_SCRUB_LISTS; i++)
         (void)kb_free(s->lists[i].items);
@@ -203,6 +203,6 @@ void meta_scrub_release(struct meta_scrub *s)
 struct meta_scrub *meta_scrub_free(struct meta_scrub *s)
 {
     if (s != NULL)
-        meta_scrub_release(s);
+        release(s);
     return kb_free(s);
 }

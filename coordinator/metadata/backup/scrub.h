@@ -64,7 +64,6 @@ struct meta_scrub {
     } lists[META_SCRUB_LISTS];
     struct meta_scrub_cursor cursor;
 };
-void meta_scrub_release(struct meta_scrub *s);
 /* Never NULL. */
 const struct meta_scrub *meta_image_scrub(const struct meta_image *image);
 

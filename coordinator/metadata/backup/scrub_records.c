@@ -1,6 +1,5 @@
 /* The scrub's records: packing, replay, snapshots, and the controller's check. */
 #include "coordinator/metadata/controller_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/backup/scrub_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/err.h"
@@ -155,8 +154,6 @@ int16_t meta_controller_scrub_update(struct meta_controller *c, const struct met
 {
     ProtobufCMessage *message = NULL;
     struct meta_scrub_change change;
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V9))
-        return KW_UNSUPPORTED_VERSION;
     if (kc_unpack(&kc__scrub_update__descriptor, u->arena, u->body, u->body.size, &message) < 0)
         return KW_INVALID_REQUEST;
     const Kc__ScrubUpdate *update = (const Kc__ScrubUpdate *)message;

@@ -19,8 +19,8 @@ struct meta_folder_marker {
 };
 struct meta_folder_marker meta_folder_marker(const struct meta_image *image);
 
-/* A command as in controller.h; it needs kvorum.version 9. The cluster leaves its folder and its
- * backups, which then count as another cluster's. id is random and not 0. */
+/* A command as in controller.h. The cluster leaves its folder and its backups, which then count
+ * as another cluster's. id is random and not 0. */
 struct meta_result;
 void meta_folder_leave(const struct meta_image *image, uint64_t id, struct meta_result *result);
 

@@ -84,16 +84,13 @@ static const char *check_prefixes(const char *list)
 
 static const struct meta_key keys[] = {
     {.info = {"interval.ms", META_TYPE_INT, "300000", NULL, "Time between a client's pushes."},
-     .level = META_KVORUM_V8,
      .min = 100,
      .max = 3600000},
     {.info = {"match", META_TYPE_LIST, "", NULL,
               "SELECTOR=PATTERN items that a client must all match. Empty means all clients."},
-     .level = META_KVORUM_V8,
      .check = check_match},
     {.info = {"metrics", META_TYPE_LIST, "", NULL,
               "Prefixes of the metrics to push, or * for all."},
-     .level = META_KVORUM_V8,
      .check = check_prefixes},
 };
 

@@ -8,22 +8,22 @@
 #include "coordinator/metadata/config/settings.h"
 #include "coordinator/metadata/config/store_configs.h"
 
-#define THROTTLE(level_, name, doc)                                                                \
+#define THROTTLE(name, doc)                                                                        \
     {                                                                                              \
         .info = {(name), META_TYPE_LONG, "9223372036854775807", NULL, (doc)}, .max = INT64_MAX,    \
-        .level = (level_), .dynamic_only = true                                                    \
+        .dynamic_only = true                                                                       \
     }
-#define IGNORED(level_, name, type, default_value, low, high)                                      \
+#define IGNORED(name, type, default_value, low, high)                                              \
     {                                                                                              \
         .info = {(name), META_TYPE_##type, (default_value), NULL, NO_EFFECT}, .min = (low),        \
-        .max = (high), .level = (level_)                                                           \
+        .max = (high)                                                                              \
     }
 /* The key "share.x" defaults to group.share.x and lies between group.share.min.x and .max.x. */
-#define BOUNDED(level_, kind, name, default_value, low, high, doc)                                 \
+#define BOUNDED(kind, name, default_value, low, high, doc)                                         \
     {                                                                                              \
         .info = {kind "." name, META_TYPE_INT, (default_value), "group." kind "." name, (doc)},    \
         .min = (low), .max = (high), .min_name = "group." kind ".min." name,                       \
-        .max_name = "group." kind ".max." name, .level = (level_)                                  \
+        .max_name = "group." kind ".max." name                                                     \
     }
 
 static const char NO_EFFECT[] = "Accepted for compatibility with Apache Kafka. No effect.";
@@ -60,119 +60,101 @@ static const char *check_tags(const char *value)
 static const struct meta_key runtime_keys[] = {
     {.info = {META_CORDONED_LOG_DIRS, META_TYPE_LIST, "", NULL,
               "Paths of log.dirs that get no new replicas, or * for all."},
-     .level = META_KVORUM_V3,
      .check = check_cordon},
-    THROTTLE(META_KVORUM_V3, META_FOLLOWER_THROTTLED_RATE,
+    THROTTLE(META_FOLLOWER_THROTTLED_RATE,
              "Bytes per second that the broker fetches for throttled replicas."),
-    THROTTLE(META_KVORUM_V3, META_LEADER_THROTTLED_RATE,
+    THROTTLE(META_LEADER_THROTTLED_RATE,
              "Bytes per second that the broker sends for throttled replicas."),
-    IGNORED(META_KVORUM_V3, "background.threads", INT, "10", 1, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "group.consumer.assignor.offload.enable", BOOLEAN, "true", 0, 0),
-    IGNORED(META_KVORUM_V3, "group.share.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "group.share.assignor.offload.enable", BOOLEAN, "true", 0, 0),
-    IGNORED(META_KVORUM_V8, "group.streams.assignor.offload.enable", BOOLEAN, "true", 0, 0),
-    IGNORED(META_KVORUM_V3, "log.cleaner.io.buffer.load.factor", DOUBLE, "0.9", 0, 1),
-    IGNORED(META_KVORUM_V3, "log.cleaner.io.buffer.size", INT, "524288", 0, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "log.cleaner.threads", INT, "1", 1, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "num.io.threads", INT, "8", 1, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "num.network.threads", INT, "3", 1, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "num.recovery.threads.per.data.dir", INT, "2", 1, INT32_MAX),
-    IGNORED(META_KVORUM_V3, "num.replica.fetchers", INT, "1", 1, INT32_MAX),
-    THROTTLE(META_KVORUM_V3, "replica.alter.log.dirs.io.max.bytes.per.second",
+    IGNORED("background.threads", INT, "10", 1, INT32_MAX),
+    IGNORED("group.consumer.assignor.offload.enable", BOOLEAN, "true", 0, 0),
+    IGNORED("group.share.assignment.interval.ms", INT, "1000", 0, INT32_MAX),
+    IGNORED("group.share.assignor.offload.enable", BOOLEAN, "true", 0, 0),
+    IGNORED("group.streams.assignor.offload.enable", BOOLEAN, "true", 0, 0),
+    IGNORED("log.cleaner.io.buffer.load.factor", DOUBLE, "0.9", 0, 1),
+    IGNORED("log.cleaner.io.buffer.size", INT, "524288", 0, INT32_MAX),
+    IGNORED("log.cleaner.threads", INT, "1", 1, INT32_MAX),
+    IGNORED("num.io.threads", INT, "8", 1, INT32_MAX),
+    IGNORED("num.network.threads", INT, "3", 1, INT32_MAX),
+    IGNORED("num.recovery.threads.per.data.dir", INT, "2", 1, INT32_MAX),
+    IGNORED("num.replica.fetchers", INT, "1", 1, INT32_MAX),
+    THROTTLE("replica.alter.log.dirs.io.max.bytes.per.second",
              "Bytes per second that the broker copies between its log directories."),
 };
 
 static const struct meta_key group_keys[] = {
-    BOUNDED(META_KVORUM_V3, "consumer", "assignment.interval.ms", "0", 0, 15000, ASSIGNMENT),
+    BOUNDED("consumer", "assignment.interval.ms", "0", 0, 15000, ASSIGNMENT),
     {.info = {"consumer.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
               "group.consumer.assignor.offload.enable", NO_EFFECT},
-     .level = META_KVORUM_V3,
      .internal = true},
-    BOUNDED(META_KVORUM_V3, "consumer", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
-    BOUNDED(META_KVORUM_V3, "consumer", "session.timeout.ms", "45000", 45000, 60000, SESSION),
+    BOUNDED("consumer", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
+    BOUNDED("consumer", "session.timeout.ms", "45000", 45000, 60000, SESSION),
     {.info = {"errors.deadletterqueue.copy.record.enable", META_TYPE_BOOLEAN, "false", NULL,
-              "Dead letters carry the key and value of the record, not only its position."},
-     .level = META_KVORUM_V3},
+              "Dead letters carry the key and value of the record, not only its position."}},
     {.info = {"errors.deadletterqueue.topic.name", META_TYPE_STRING, "", NULL,
               "The topic for records that a share group gives up on. Empty means none."},
-     .level = META_KVORUM_V3,
      .check = check_dead_letter_topic},
     {.info = {"kvorum.share.retry.backoff.ms", META_TYPE_INT, "0", NULL,
               "Wait before a record's second delivery. It doubles for each further one, up to 15 "
               "minutes."},
-     .level = META_KVORUM_V9,
      .max = 900000,
      .internal = true},
     {.info = {"kvorum.stuck.after.ms", META_TYPE_LONG, "300000", NULL,
               "The group counts as stuck, and raises alerts, when a record has waited this long at "
               "an unchanged offset. -1 means never."},
-     .level = META_KVORUM_V12,
      .min = -1,
      .max = INT64_MAX,
      .internal = true},
-    BOUNDED(META_KVORUM_V3, "share", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
+    BOUNDED("share", "assignment.interval.ms", "1000", 0, 15000, NO_EFFECT),
     {.info = {"share.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
               "group.share.assignor.offload.enable", NO_EFFECT},
-     .level = META_KVORUM_V3,
      .internal = true},
     {.info = {"share.auto.offset.reset", META_TYPE_STRING, "latest", NULL,
               "Where the group starts in a partition: earliest, latest or by_duration:PnDTnHnMnS."},
-     .level = META_KVORUM_V3,
      .check = check_offset_reset},
-    BOUNDED(META_KVORUM_V3, "share", "delivery.count.limit", "5", 2, 10,
+    BOUNDED("share", "delivery.count.limit", "5", 2, 10,
             "How often a record is delivered at most."),
-    BOUNDED(META_KVORUM_V3, "share", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
+    BOUNDED("share", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
     {.info = {"share.isolation.level", META_TYPE_STRING, "read_uncommitted", NULL,
               "With read_committed, records of open and aborted transactions are not delivered."},
-     .level = META_KVORUM_V3,
      .choices = "read_committed|read_uncommitted"},
-    BOUNDED(META_KVORUM_V3, "share", "partition.max.record.locks", "2000", 100, 4000,
+    BOUNDED("share", "partition.max.record.locks", "2000", 100, 4000,
             "The most records of one partition that are in flight."),
-    BOUNDED(META_KVORUM_V3, "share", "record.lock.duration.ms", "30000", 15000, 60000,
+    BOUNDED("share", "record.lock.duration.ms", "30000", 15000, 60000,
             "A record that is not acknowledged within this time is delivered again."),
     {.info = {"share.renew.acknowledge.enable", META_TYPE_BOOLEAN, "true", NULL,
-              "Consumers may extend the lock of a record."},
-     .level = META_KVORUM_V3},
-    BOUNDED(META_KVORUM_V3, "share", "session.timeout.ms", "45000", 45000, 60000, SESSION),
+              "Consumers may extend the lock of a record."}},
+    BOUNDED("share", "session.timeout.ms", "45000", 45000, 60000, SESSION),
     {.info = {"streams.acceptable.recovery.lag", META_TYPE_LONG, "10000",
               "group.streams.acceptable.recovery.lag",
               "Members are told to consider a task caught up below this lag."},
-     .level = META_KVORUM_V8,
      .max = INT64_MAX},
-    BOUNDED(META_KVORUM_V8, "streams", "assignment.interval.ms", "0", 0, 15000, ASSIGNMENT),
+    BOUNDED("streams", "assignment.interval.ms", "0", 0, 15000, ASSIGNMENT),
     {.info = {"streams.assignor.name", META_TYPE_STRING, "sticky", NULL,
               "The assignor of a streams group."},
-     .level = META_KVORUM_V8,
      .choices = "sticky"},
     {.info = {"streams.assignor.offload.enable", META_TYPE_BOOLEAN, "true",
               "group.streams.assignor.offload.enable", NO_EFFECT},
-     .level = META_KVORUM_V8,
      .internal = true},
-    BOUNDED(META_KVORUM_V8, "streams", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
+    BOUNDED("streams", "heartbeat.interval.ms", "5000", 5000, 15000, HEARTBEAT),
     {.info = {"streams.initial.rebalance.delay.ms", META_TYPE_INT, "3000",
               "group.streams.initial.rebalance.delay.ms",
               "Time that an empty group waits for more members before it assigns tasks."},
-     .level = META_KVORUM_V8,
      .max = INT32_MAX},
     {.info = {"streams.num.standby.replicas", META_TYPE_INT, "0",
               "group.streams.num.standby.replicas",
               "Standby tasks for each task that has a changelog."},
-     .level = META_KVORUM_V8,
      .max = 2,
      .max_name = "group.streams.max.standby.replicas"},
     {.info = {"streams.num.warmup.replicas", META_TYPE_INT, "2", NULL, NO_EFFECT},
-     .level = META_KVORUM_V8,
      .max = INT32_MAX},
     {.info = {"streams.rack.aware.assignment.tags", META_TYPE_LIST, "",
               "group.streams.rack.aware.assignment.tags",
               "A member that lacks one of these client tags gets a warning."},
-     .level = META_KVORUM_V8,
      .check = check_tags},
-    BOUNDED(META_KVORUM_V8, "streams", "session.timeout.ms", "45000", 45000, 60000, SESSION),
+    BOUNDED("streams", "session.timeout.ms", "45000", 45000, 60000, SESSION),
     {.info = {"streams.task.offset.interval.ms", META_TYPE_INT, "60000",
               "group.streams.task.offset.interval.ms",
               "Time between a member's reports of how far its local state has got."},
-     .level = META_KVORUM_V8,
      .min = 15000,
      .max = INT32_MAX,
      .min_name = "group.streams.min.task.offset.interval.ms"},
@@ -181,7 +163,6 @@ static const struct meta_key group_keys[] = {
 static const struct meta_key internal_segment_bytes = {
     .info = {META_INTERNAL_SEGMENT_BYTES, META_TYPE_INT, NULL, NULL,
              "For tests: replaces segment.bytes, and may be below 1 MiB."},
-    .level = META_KVORUM_V8,
     .min = 1,
     .max = INT32_MAX};
 

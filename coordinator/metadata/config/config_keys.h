@@ -8,9 +8,6 @@
 
 struct meta_key {
     struct meta_topic_key_info info; /* broker_name: the broker key that gives its default */
-    /* The kvorum.version from which the key can be set at run time, because older nodes would
-     * ignore the value or could not remove it. 0 only for a setting that needs a restart. */
-    int16_t level;
     int64_t min;
     int64_t max;
     const char *choices; /* of a string or a list's items, as "a|b|c"; NULL = anything */
@@ -20,6 +17,7 @@ struct meta_key {
     const char *min_name;
     const char *max_name;
     const char *kafka_default; /* of a setting, if Kafka has another default */
+    bool dynamic;              /* of a setting: it can also be set at run time */
     bool topic_default;        /* of a setting: it is the default of a topic key */
     bool internal;             /* of a group: described only if it is set */
     bool dynamic_only;         /* of a broker: it is described only while it is set */

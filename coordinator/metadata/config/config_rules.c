@@ -6,50 +6,8 @@
 #include "coordinator/metadata/config/client_metrics.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "coordinator/metadata/extension.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/config/store_configs.h"
 #include "proto/base/assert.h"
-
-struct meta_verdict meta_need_level(const struct meta_image *image, struct kb_arena *arena,
-                                    int16_t level)
-{
-    if (meta_kvorum_at_least(image, level))
-        return meta_fine();
-    return meta_refuse(
-        arena, KW_UNSUPPORTED_VERSION,
-        "this change needs kvorum.version %d: upgrade every node, then run kvorum feature upgrade",
-        level);
-}
-
-static struct meta_verdict need_level(const struct meta_config_target *t, int16_t level)
-{
-    return meta_need_level(t->c->image, t->arena, level);
-}
-
-static struct meta_verdict check_key_level(const struct meta_image *image, struct kb_arena *arena,
-                                           const struct meta_key *k, const char *name)
-{
-    KB_ASSERT(k->level >= META_KVORUM_V1);
-    if (meta_kvorum_at_least(image, k->level))
-        return meta_fine();
-    return meta_refuse(
-        arena, KW_UNSUPPORTED_VERSION,
-        "%.128s needs kvorum.version %d: upgrade every node, then run kvorum feature upgrade", name,
-        k->level);
-}
-
-struct meta_verdict meta_check_topic_level(const struct meta_image *image, struct kb_arena *arena,
-                                           const struct meta_configs *configs)
-{
-    struct meta_verdict v = meta_fine();
-    for (size_t i = 0; i < configs->count && v.error == KW_NONE; i++) {
-        const char *name = configs->entries[i].name;
-        const struct meta_key *k = meta_key_find(META_RESOURCE_TOPIC, name);
-        KB_ASSERT(k != NULL);
-        v = check_key_level(image, arena, k, name);
-    }
-    return v;
-}
 
 static struct meta_verdict find_topic(struct meta_config_target *t, struct kw_str name)
 {
@@ -76,7 +34,7 @@ static struct meta_verdict check_broker_id(const struct meta_config_target *t)
     if (t->old == NULL && meta_image_broker(t->c->image, (int32_t)id) == NULL)
         return meta_refuse(t->arena, KW_BROKER_ID_NOT_REGISTERED, "broker %s is not registered",
                            t->name);
-    return need_level(t, META_KVORUM_V3);
+    return meta_fine();
 }
 
 static struct meta_verdict check_subscription_name(const struct meta_config_target *t)
@@ -87,7 +45,7 @@ static struct meta_verdict check_subscription_name(const struct meta_config_targ
         return meta_refuse(t->arena, KW_POLICY_VIOLATION,
                            "there are %d subscriptions already; delete or merge some",
                            META_SUBSCRIPTIONS_MAX);
-    return need_level(t, META_KVORUM_V8);
+    return meta_fine();
 }
 
 struct meta_verdict meta_config_target_find(struct meta_config_target *t, struct kw_str name)
@@ -115,7 +73,7 @@ struct meta_verdict meta_config_target_find(struct meta_config_target *t, struct
         return meta_refuse(t->arena, KW_POLICY_VIOLATION,
                            "%d groups have configs already; remove those of unused groups",
                            META_CONFIGURED_GROUPS_MAX);
-    return need_level(t, META_KVORUM_V3);
+    return meta_fine();
 }
 
 static struct meta_verdict check_value(struct kb_arena *arena, const struct meta_key *k,
@@ -212,15 +170,12 @@ struct meta_verdict meta_config_check_one(const struct meta_config_target *t, co
                            t->type == META_RESOURCE_TOPIC ? "topic" : "group", name);
     if (*value == NULL)
         return meta_refuse(t->arena, KW_INVALID_REQUEST, "Null value not supported for : %s", name);
-    struct meta_verdict v = check_key_level(t->c->image, t->arena, k, name);
-    if (v.error != KW_NONE)
-        return v;
     if (t->type == META_RESOURCE_BROKER)
         return check_for_broker(t, k, name, value);
     struct meta_key bounded = *k;
     read_setting(t->c, k->min_name, &bounded.min);
     read_setting(t->c, k->max_name, &bounded.max);
-    v = check_value(t->arena, &bounded, value);
+    struct meta_verdict v = check_value(t->arena, &bounded, value);
     if (v.error == KW_INVALID_CONFIG && t->type == META_RESOURCE_CLIENT_METRICS &&
         k->info.type == META_TYPE_INT)
         v.error = KW_INVALID_REQUEST; /* Kafka's code for a bad interval */

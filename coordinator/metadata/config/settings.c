@@ -11,7 +11,7 @@
     .info = {(name), META_TYPE_##type, (default_value), NULL, (doc)}
 #define NUMBER(name, type, default_value, low, high, doc)                                          \
     KEY(name, type, default_value, doc), .min = (low), .max = (high)
-/* The type, range, default and level are those of the topic key that has this broker_name. */
+/* The type, range and default are those of the topic key that has this broker_name. */
 #define TOPIC_DEFAULT(name_) .info.name = (name_), .topic_default = true
 
 static const struct meta_key settings[] = {
@@ -88,14 +88,14 @@ static const struct meta_key settings[] = {
             "kvorum.memory.max.bytes.")},
     {NUMBER("max.connections", INT, "2147483647", 1, INT32_MAX,
             "The most client connections that this broker accepts."),
-     .level = META_KVORUM_V3},
+     .dynamic = true},
     {NUMBER("max.connections.per.ip", INT, "2147483647", 0, INT32_MAX,
             "The most client connections from one address. With 0, only the addresses in "
             "max.connections.per.ip.overrides may connect."),
-     .level = META_KVORUM_V8},
+     .dynamic = true},
     {KEY("max.connections.per.ip.overrides", STRING, "",
          "Other limits for some addresses or host names, as in app-1:100,10.0.0.7:0."),
-     .check = meta_address_limits_check, .level = META_KVORUM_V8},
+     .check = meta_address_limits_check, .dynamic = true},
     {NUMBER("connections.max.idle.ms", LONG, "600000", -1, INT64_MAX,
             "Client connections are closed after this idle time. -1 keeps them open.")},
     {KEY("sasl.enabled.mechanisms", LIST, NULL,
@@ -252,10 +252,10 @@ static const struct meta_key settings[] = {
             "kvorum.job.threads.")},
     {NUMBER("log.cleaner.backoff.ms", LONG, "15000", 0, INT64_MAX,
             "Time that compaction pauses when it finds no work."),
-     .level = META_KVORUM_V3},
+     .dynamic = true},
     {NUMBER("log.cleaner.dedupe.buffer.size", LONG, "134217728", 1048576, INT64_MAX,
             "Bytes for the key map of compaction, capped at a share of kvorum.memory.max.bytes."),
-     .level = META_KVORUM_V3},
+     .dynamic = true},
     {TOPIC_DEFAULT("log.cleaner.min.cleanable.ratio")},
     {TOPIC_DEFAULT("log.cleaner.delete.retention.ms")},
     {TOPIC_DEFAULT("log.cleaner.min.compaction.lag.ms")},
@@ -306,7 +306,7 @@ static const struct meta_key settings[] = {
             "The highest consumer.heartbeat.interval.ms that a group may set.")},
     {NUMBER("group.consumer.assignment.interval.ms", INT, "0", 0, INT32_MAX,
             "The least time between two assignments of a consumer group."),
-     .kafka_default = "1000", .level = META_KVORUM_V3},
+     .kafka_default = "1000", .dynamic = true},
     {NUMBER("group.consumer.min.assignment.interval.ms", INT, "0", 0, INT32_MAX,
             "The lowest consumer.assignment.interval.ms that a group may set.")},
     {NUMBER("group.consumer.max.assignment.interval.ms", INT, "15000", 0, INT32_MAX,
@@ -337,7 +337,7 @@ static const struct meta_key settings[] = {
             "Time that an empty streams group waits for more members before it assigns tasks.")},
     {NUMBER("group.streams.assignment.interval.ms", INT, "0", 0, INT32_MAX,
             "The least time between two assignments of a streams group."),
-     .kafka_default = "1000", .level = META_KVORUM_V8},
+     .kafka_default = "1000", .dynamic = true},
     {NUMBER("group.streams.min.assignment.interval.ms", INT, "0", 0, INT32_MAX,
             "The lowest streams.assignment.interval.ms that a group may set.")},
     {NUMBER("group.streams.max.assignment.interval.ms", INT, "15000", 0, INT32_MAX,
@@ -363,7 +363,7 @@ static const struct meta_key settings[] = {
             "brokers run. If unset, a cluster with one voter uses 1.")},
     {NUMBER("offsets.retention.minutes", INT, "10080", 1, INT32_MAX,
             "Committed offsets expire after their group has been empty for this long."),
-     .level = META_KVORUM_V12},
+     .dynamic = true},
     {NUMBER("offsets.retention.check.interval.ms", LONG, "600000", 1, INT64_MAX,
             "Time between checks for expired offsets.")},
     {NUMBER("offsets.commit.timeout.ms", INT, "5000", 1, INT32_MAX,
@@ -434,12 +434,12 @@ static const struct meta_key settings[] = {
             "The longest transaction.timeout.ms that a producer may ask for.")},
     {NUMBER("transactional.id.expiration.ms", INT, "604800000", 1, INT32_MAX,
             "A transactional id expires after this time without a transaction."),
-     .level = META_KVORUM_V12},
+     .dynamic = true},
     {NUMBER("transaction.remove.expired.transaction.cleanup.interval.ms", INT, "3600000", 1,
             INT32_MAX, "Time between checks for expired transactional ids.")},
     {NUMBER("producer.id.expiration.ms", INT, "86400000", 1, INT32_MAX,
             "A partition forgets an idempotent producer that has not written for this long."),
-     .level = META_KVORUM_V3},
+     .dynamic = true},
     {NUMBER("producer.id.expiration.check.interval.ms", INT, "60000", 1, INT32_MAX,
             "Time between checks for expired producer ids."),
      .kafka_default = "600000"},
@@ -558,7 +558,7 @@ static const struct meta_key settings[] = {
     {NUMBER("kvorum.trash.retention.ms", LONG, "86400000", 0, INT64_MAX,
             "How long a deleted topic can be restored. 0 erases it at once. The active "
             "controller's value at the time of the deletion counts."),
-     .level = META_KVORUM_V3},
+     .dynamic = true},
     {KEY("kvorum.mirror.config.dir", STRING, NULL,
          "A directory in which NAME.properties holds the TLS and SASL client settings of the "
          "mirror NAME. A mirror without a file connects in plaintext.")},
@@ -610,7 +610,7 @@ static const struct meta_key settings[] = {
     {NUMBER(
          "remote.log.manager.copy.max.bytes.per.second", LONG, "9223372036854775807", 1, INT64_MAX,
          "The highest rate at which this broker uploads records, for tiered topics and backups."),
-     .level = META_KVORUM_V3},
+     .dynamic = true},
     {NUMBER("remote.log.manager.fetch.max.bytes.per.second", LONG, "9223372036854775807", 1,
             INT64_MAX, "The highest rate at which this broker downloads tiered records.")},
     {NUMBER("remote.fetch.max.wait.ms", INT, "500", 1, INT32_MAX,
@@ -634,7 +634,7 @@ static const struct meta_key settings[] = {
             "Time between scheduled backups. 0 turns the schedule off.")},
     {NUMBER("kvorum.backup.keep", INT, "7", 0, INT32_MAX,
             "How many scheduled backups are kept. 0 keeps all."),
-     .level = META_KVORUM_V12},
+     .dynamic = true},
     {NUMBER("kvorum.backup.check.bytes", LONG, "1073741824", 0, INT64_MAX,
             "How much a broker downloads for each backup to verify the objects that it reuses. "
             "For the others it checks that they exist with the right size.")},
@@ -730,7 +730,7 @@ struct meta_key meta_setting_at(size_t index)
     const struct meta_key *topic = meta_topic_key_def((enum meta_topic_key)topic_key);
     k.info.type = topic->info.type;
     k.info.default_value = topic->info.default_value;
-    k.level = topic->level;
+    k.dynamic = true;
     k.choices = topic->choices;
     /* In server.properties, every negative retention time means "no limit". */
     k.min = topic_key == META_RETENTION_MS ? INT64_MIN : topic->min;
@@ -757,5 +757,5 @@ struct meta_key meta_setting(const char *name)
 const struct meta_key *meta_dynamic_setting(const char *name)
 {
     int index = meta_setting_index(name);
-    return index >= 0 && settings[index].level != 0 ? &settings[index] : NULL;
+    return index >= 0 && settings[index].dynamic ? &settings[index] : NULL;
 }

@@ -13,7 +13,7 @@ struct meta_key meta_setting_at(size_t index);
 int meta_setting_index(const char *name);
 /* The key must exist. */
 struct meta_key meta_setting(const char *name);
-/* NULL unless the key's own row has a level. */
+/* NULL unless the key's own row has `dynamic`. */
 const struct meta_key *meta_dynamic_setting(const char *name);
 
 #endif

@@ -7,10 +7,9 @@
 #include "proto/base/assert.h"
 
 #define PREFIX "listener.name."
-#define KEY(level_, name, type, doc)                                                               \
+#define KEY(name, type, doc)                                                                       \
     {                                                                                              \
-        .info = {(name), META_TYPE_##type, NULL, NULL, (doc)}, .level = (level_),                  \
-        .check = any_text                                                                          \
+        .info = {(name), META_TYPE_##type, NULL, NULL, (doc)}, .check = any_text                   \
     }
 
 /* Only the broker can try a value, and a refusal here would repeat it. */
@@ -20,20 +19,17 @@ static const char *any_text(const char *value)
 }
 
 static const struct meta_key keys[META_STORE_KEYS] = {
-    KEY(META_KVORUM_V8, "ssl.keystore.type", STRING,
-        "Not needed: a store is recognized by its content."),
-    KEY(META_KVORUM_V8, "ssl.keystore.location", STRING, "The listener's key store."),
-    KEY(META_KVORUM_V8, "ssl.keystore.password", PASSWORD, "The password of the key store."),
-    KEY(META_KVORUM_V8, "ssl.key.password", PASSWORD, "The password of the private key."),
-    KEY(META_KVORUM_V8, "ssl.key.location", STRING, "A PEM file with the private key."),
-    KEY(META_KVORUM_V8, "ssl.keystore.key", PASSWORD, "The private key as PEM text."),
-    KEY(META_KVORUM_V8, "ssl.keystore.certificate.chain", PASSWORD,
-        "The certificate chain as PEM text."),
-    KEY(META_KVORUM_V8, "ssl.truststore.type", STRING,
-        "Not needed: a store is recognized by its content."),
-    KEY(META_KVORUM_V8, "ssl.truststore.location", STRING, "The listener's trust store."),
-    KEY(META_KVORUM_V8, "ssl.truststore.password", PASSWORD, "The password of the trust store."),
-    KEY(META_KVORUM_V8, "ssl.truststore.certificates", PASSWORD, "The trusted CAs as PEM text."),
+    KEY("ssl.keystore.type", STRING, "Not needed: a store is recognized by its content."),
+    KEY("ssl.keystore.location", STRING, "The listener's key store."),
+    KEY("ssl.keystore.password", PASSWORD, "The password of the key store."),
+    KEY("ssl.key.password", PASSWORD, "The password of the private key."),
+    KEY("ssl.key.location", STRING, "A PEM file with the private key."),
+    KEY("ssl.keystore.key", PASSWORD, "The private key as PEM text."),
+    KEY("ssl.keystore.certificate.chain", PASSWORD, "The certificate chain as PEM text."),
+    KEY("ssl.truststore.type", STRING, "Not needed: a store is recognized by its content."),
+    KEY("ssl.truststore.location", STRING, "The listener's trust store."),
+    KEY("ssl.truststore.password", PASSWORD, "The password of the trust store."),
+    KEY("ssl.truststore.certificates", PASSWORD, "The trusted CAs as PEM text."),
 };
 
 const struct meta_key *meta_store_key(int index)

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "coordinator/metadata/admin_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/assert.h"
 #include "proto/base/quote.h"
@@ -49,44 +48,6 @@ static int16_t assign(struct meta_plan *plan, const struct meta_partition *p, in
     return KW_NONE;
 }
 
-/* Kafka's tool repeats a request after REPLICA_NOT_AVAILABLE, so that is the error for whatever
- * passes by itself. */
-static int16_t check_copies(const struct meta_plan *plan, const struct meta_partition *p,
-                            int32_t broker_id)
-{
-    size_t minimum = (size_t)meta_min_isr(plan->c->image, p);
-    size_t others = 0;
-    bool eligible = meta_partition_in_isr(p, broker_id) || meta_partition_in_elr(p, broker_id);
-    for (size_t i = 0; i < p->isr_count; i++)
-        others += p->isr[i] != broker_id && meta_plan_usable(plan, p, p->isr[i]);
-    if (p->leader >= 0 && (!eligible || others >= minimum))
-        return KW_NONE;
-    return p->replicas_count <= minimum ? KW_NOT_ENOUGH_REPLICAS : KW_REPLICA_NOT_AVAILABLE;
-}
-
-/* Below kvorum.version 9, the replica drops its log and fetches it again (2.8). */
-static int16_t refetch(struct meta_plan *plan, const struct meta_partition *p, int32_t broker_id,
-                       const struct meta_directory *d)
-{
-    const struct meta_image *image = plan->c->image;
-    if (meta_replica_disk(image, p, broker_id).offline)
-        return KW_KAFKA_STORAGE_ERROR;
-    if (kb_uuid_equal(meta_replica_directory(p, broker_id), &d->id))
-        return KW_NONE;
-    if (meta_directory_cordoned(image, broker_id, d))
-        return KW_INVALID_REPLICA_ASSIGNMENT;
-    if (d->stalled)
-        return KW_KAFKA_STORAGE_ERROR;
-    int16_t error = meta_plan_full(plan) ? KW_REPLICA_NOT_AVAILABLE
-                                         : check_copies(plan, p, broker_id);
-    if (error != KW_NONE)
-        return error;
-    struct meta_partition next = *p;
-    next.last_removal_epoch = p->leader_epoch + 1; /* the old log may be deleted (8.5) */
-    start_over(plan, &next, broker_id, &d->id);
-    return KW_NONE;
-}
-
 static int16_t move(struct meta_plan *plan, const struct meta_broker *b,
                     const Kvorum__DirectoryMove *q, struct kb_map *seen)
 {
@@ -101,15 +62,13 @@ static int16_t move(struct meta_plan *plan, const struct meta_broker *b,
     const struct kb_uuid *now = meta_replica_directory(p, b->id);
     if (d == NULL)
         return KW_LOG_DIR_NOT_FOUND;
-    if (now == NULL ||
-        (bool)q->has_partition_epoch != meta_kvorum_at_least(image, KC_LEVEL_DIRECTORY_COPIES))
+    if (now == NULL || !q->has_partition_epoch)
         return KW_REPLICA_NOT_AVAILABLE;
     if (d->failed)
         return KW_KAFKA_STORAGE_ERROR;
     if (kb_map_put(seen, (uintptr_t)p, plan) != NULL)
         return KW_INVALID_REQUEST;
-    int16_t error = (int16_t)(q->has_partition_epoch ? assign(plan, p, b->id, d, q->partition_epoch)
-                                                     : refetch(plan, p, b->id, d));
+    int16_t error = assign(plan, p, b->id, d, q->partition_epoch);
     if (error == KW_NONE && !kb_uuid_equal(now, &id))
         meta_note(plan->result, "event=replica_moved tp=" META_TP " broker=%d dir=%s",
                   META_TP_ARGS(p), b->id, KB_QUOTE(d->path));

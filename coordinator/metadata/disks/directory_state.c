@@ -1,7 +1,6 @@
 /* Marks directories as failed or stalled (rule 9.12). The mark is recorded first. The ticks then
  * move leaders and ISRs, so a new controller continues from the image alone. */
 #include "coordinator/metadata/controller_private.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/assert.h"
 #include "proto/base/quote.h"
 #include "proto/cluster/unpack.h"
@@ -24,8 +23,6 @@ bool meta_directories_heartbeat(struct meta_controller *c, const struct meta_bro
                                 struct meta_result *result)
 {
     bool has_failed = false;
-    if (!meta_kvorum_at_least(c->image, META_KVORUM_V8))
-        return false;
     for (size_t i = 0; i < req->directories_count; i++) {
         const struct meta_directory_health *h = &req->directories[i];
         const struct meta_directory *d = meta_broker_directory(b, &h->id);

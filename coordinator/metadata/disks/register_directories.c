@@ -1,6 +1,5 @@
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/disks/register_directories_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/mem.h"
@@ -8,22 +7,16 @@
 #include "proto/cluster/unpack.h"
 #include "proto/kafka/error.h"
 
-/* Whether the broker has only one log directory, which also holds its metadata log. Every release
- * supports that layout. */
+/* Whether the broker has only one log directory, which also holds its metadata log. */
 static bool is_plain(const struct meta_register_request *req)
 {
     return req->directories_count == 0 ||
            (req->directories_count == 1 && kb_uuid_equal(&req->directories[0].id, &req->directory));
 }
 
-const char *meta_arrivals_check(const struct meta_image *image,
-                                const struct meta_register_request *req, int16_t *ret_error)
+const char *meta_arrivals_check(const struct meta_register_request *req, int16_t *ret_error)
 {
     bool has_online = req->directories_count == 0;
-    *ret_error = KW_UNSUPPORTED_VERSION;
-    if (!is_plain(req) && !meta_kvorum_at_least(image, META_KVORUM_V8))
-        return "several log directories and metadata.log.dir need kvorum.version 8; start the node "
-               "with one directory, then run kvorum feature upgrade";
     *ret_error = KW_INVALID_REGISTRATION;
     if (req->directories_count > META_LIST_MAX / 2)
         return "the node has too many log directories";
@@ -77,8 +70,8 @@ const struct meta_arrival *meta_arrival_replacing(const struct meta_arrivals *a,
     return NULL;
 }
 
-static void add_reported(struct meta_arrivals *a, const struct meta_image *image,
-                         const struct meta_broker *old, const struct meta_directory_report *r)
+static void add_reported(struct meta_arrivals *a, const struct meta_broker *old,
+                         const struct meta_directory_report *r)
 {
     const struct meta_directory *known = meta_broker_directory(old, &r->id);
     bool same_boot = old != NULL && old->boot_id[0] != '\0' && a->req->boot_id != NULL &&
@@ -88,7 +81,7 @@ static void add_reported(struct meta_arrivals *a, const struct meta_image *image
     bool cached = same_boot && (known == NULL || !known->failed);
     a->directories[a->count] = (struct meta_directory){
         .id = r->id,
-        .path = meta_kvorum_at_least(image, META_KVORUM_V8) ? kc_str(r->path) : NULL,
+        .path = kc_str(r->path),
         .last_unfenced_epoch = known != NULL ? known->last_unfenced_epoch : 0,
         .failed = r->offline};
     a->arrivals[a->count++] =
@@ -149,14 +142,14 @@ void meta_arrivals_init(struct meta_arrivals *a, const struct meta_image *image,
                                 .directories = kb_new_array(struct meta_directory, capacity),
                                 .arrivals = kb_new_array(struct meta_arrival, capacity)};
     if (req->directories_count == 0)
-        add_reported(a, image, old, &a->only);
+        add_reported(a, old, &a->only);
     for (size_t i = 0; i < req->directories_count; i++) {
         const struct meta_directory_report *r = &req->directories[i];
         if (!kb_uuid_is_zero(&r->id) && !is_failed_replacement(old, r))
-            add_reported(a, image, old, r);
+            add_reported(a, old, r);
     }
     KB_ASSERT(a->count > 0);
-    if (old != NULL && meta_kvorum_at_least(image, META_KVORUM_V8))
+    if (old != NULL)
         add_absent(a, old);
 }
 

@@ -24,8 +24,7 @@ struct meta_arrivals {
 
 /* Why the request's directories are invalid or need a higher level, as a static sentence; or NULL.
  */
-const char *meta_arrivals_check(const struct meta_image *image,
-                                const struct meta_register_request *req, int16_t *ret_error);
+const char *meta_arrivals_check(const struct meta_register_request *req, int16_t *ret_error);
 /* After that check. *a must not move. */
 void meta_arrivals_init(struct meta_arrivals *a, const struct meta_image *image,
                         const struct meta_register_request *req);

@@ -1,6 +1,5 @@
 /* Marks slow disks, and moves leaderships and ISRs away from them (rule 9.10). */
 #include "coordinator/metadata/controller_private.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/topic_config.h"
 #include "proto/base/assert.h"
 #include "proto/base/quote.h"
@@ -247,8 +246,6 @@ void meta_slow_disk_heartbeat(struct meta_plan *plan, const struct meta_broker *
 {
     struct meta_session *s = meta_session_get(plan->c, b->id);
     KB_ASSERT(!b->fenced);
-    if (!meta_kvorum_at_least(plan->c->image, META_KVORUM_V6))
-        return;
     if (req->directories_count == 0) {
         struct disk whole = {b, NULL, watch_of(s, &(struct kb_uuid){{0}}), b->slow};
         take_sample(plan, &whole, &req->disk);

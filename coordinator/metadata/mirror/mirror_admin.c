@@ -1,7 +1,6 @@
 /* An operator's commands: creating, pausing, promoting, failing over and removing a mirror. */
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/assert.h"
 #include "proto/cluster/unpack.h"
@@ -66,8 +65,7 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
                             .topics = or_empty(s->topics),
                             .groups = or_empty(s->groups),
                             .acls = s->acls,
-                            .narrow_acls = s->acls && !s->wide_acls &&
-                                           meta_kvorum_at_least(k->c->image, META_KVORUM_V9),
+                            .narrow_acls = s->acls && !s->wide_acls,
                             .throttle_bytes = s->throttle_bytes,
                             .reverses_ms = s->reverses_ms,
                             .reversal = s->reverses_ms != 0 ? META_REVERSAL_PREPARING
@@ -87,8 +85,6 @@ static struct meta_verdict create(struct meta_mirror_command *k, char *name,
     struct meta_verdict v = meta_mirror_take_options(k, s, &m);
     if (v.error != KW_NONE)
         return v;
-    if (m.reverses_ms != 0 && !meta_kvorum_at_least(k->c->image, KC_LEVEL_REVERSAL))
-        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_REVERSAL_NEEDS_LEVEL);
     if (k->mirror != NULL && k->mirror->phase != META_MIRROR_OPEN)
         return meta_refuse(
             k->arena, KW_DUPLICATE_RESOURCE,
@@ -262,7 +258,7 @@ static struct meta_verdict promote(struct meta_mirror_command *k,
     if (v.error != KW_NONE || next.phase == META_MIRROR_ENDED ||
         (s.count + req->n_groups == 0 && !req->all))
         return v;
-    next.forced = req->force && meta_kvorum_at_least(k->c->image, META_KVORUM_V9);
+    next.forced = req->force;
     v = check_can_catch_up(k, &s, next.forced);
     if (v.error == KW_NONE)
         v = meta_mirror_begin_handovers(k, req);
@@ -302,8 +298,7 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
         }
         Kc__MirrorTopicRecord r = state_record(k, t, META_MIRRORED_SEALING);
         r.has_failed_over = r.failed_over = failover || meta_mirror_halted_partition(t) != NULL;
-        if (!failover && ready->topics[i]->has_commits_count &&
-            meta_kvorum_at_least(k->c->image, META_KVORUM_V13)) {
+        if (!failover && ready->topics[i]->has_commits_count) {
             r.has_commits_count = r.has_commits_sum = 1;
             r.commits_count = ready->topics[i]->commits_count;
             r.commits_sum = ready->topics[i]->commits_sum;
@@ -439,8 +434,6 @@ static struct meta_verdict run(struct meta_mirror_command *k, const Kvorum__Mirr
                                const struct meta_trash_period *period)
 {
     const char *problem = meta_mirror_name_problem(req->name);
-    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRRORS))
-        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_MIRROR_NEEDS_LEVEL);
     if (problem != NULL)
         return meta_refuse(k->arena, KW_INVALID_REQUEST, "%s", problem);
     k->mirror = meta_mirror_find(k->c->image, req->name);

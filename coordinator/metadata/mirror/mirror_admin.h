@@ -8,9 +8,6 @@
 #include "coordinator/metadata/trash.h"
 #include "proto/cluster/mirror.pb-c.h"
 
-#define META_MIRROR_NEEDS_LEVEL                                                                    \
-    "Mirrors need kvorum.version 7. Upgrade every node, then run: kvorum feature upgrade"
-
 /* An operator's request, except `status`. now.deleted_ms is the wall clock; a copy that `recopy`
  * replaces stays in the trash for this period. Returns a Kafka error code. A refusal adds no
  * records, and *ret_why gets its reason, allocated in the arena. */

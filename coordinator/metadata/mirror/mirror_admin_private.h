@@ -78,8 +78,6 @@ void meta_mirror_forget(struct meta_mirror_command *k, char *topic);
 
 /* ---- mirror_reverse.c ---- */
 
-#define META_REVERSAL_NEEDS_LEVEL                                                                  \
-    "A reversal needs kvorum.version 9. Upgrade every node, then run: kvorum feature upgrade"
 /* The actions fence, rewind, start and retire. */
 struct meta_verdict meta_mirror_reverse(struct meta_mirror_command *k,
                                         const Kvorum__MirrorRequest *req,

@@ -1,7 +1,6 @@
 /* The settings that can change in a mirror's life: its addresses, filters, start and deletions. */
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/regex.h"
 
@@ -15,15 +14,6 @@ bool meta_mirror_text_is_plain(const char *text, bool ascii)
             return false;
     }
     return strlen(text) <= META_MIRROR_TEXT_MAX;
-}
-
-static struct meta_verdict check_level(const struct meta_mirror_command *k)
-{
-    if (meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRROR_OPTIONS))
-        return meta_fine();
-    return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION,
-                       "These settings of a mirror need kvorum.version 9. Upgrade every node, then "
-                       "run: kvorum feature upgrade");
 }
 
 /* ---- filters ---- */
@@ -116,10 +106,7 @@ struct meta_verdict meta_mirror_take_options(struct meta_mirror_command *k,
         m->start_ms = s->start_ms == -1 ? k->wall_ms : s->start_ms;
     if (s->has_follows_deletions)
         m->follows_deletions = s->follows_deletions;
-    bool is_as_before_level_9 = m->id == 0 && m->start_ms == 0 &&
-                                meta_mirror_same_options(m, &(struct meta_mirror){0});
-    struct meta_verdict v = is_as_before_level_9 ? meta_fine() : check_level(k);
-    return v.error != KW_NONE ? v : check_filters(k, m);
+    return check_filters(k, m);
 }
 
 struct meta_verdict meta_mirror_take_changes(struct meta_mirror_command *k,
@@ -152,9 +139,6 @@ struct meta_verdict meta_mirror_take_findings(struct meta_mirror_command *k,
                                               const Kvorum__MirrorUpdate *update)
 {
     struct meta_mirror next = *k->mirror;
-    struct meta_verdict v = check_level(k);
-    if (v.error != KW_NONE)
-        return v;
     if (update->source_brokers != NULL && !meta_mirror_text_is_plain(update->source_brokers, true))
         return meta_refuse(k->arena, KW_INVALID_REQUEST, "The source's addresses are invalid.");
     if (update->source_brokers != NULL)
@@ -165,5 +149,5 @@ struct meta_verdict meta_mirror_take_findings(struct meta_mirror_command *k,
     r.has_changed_index = 1; /* so that a poll or a promotion continues */
     r.changed_index = next.changed_index;
     meta_records_add(&k->result->records, META_RECORD(MIRROR, .mirror = &r));
-    return v;
+    return meta_fine();
 }

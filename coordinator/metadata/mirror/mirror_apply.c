@@ -310,7 +310,7 @@ static void topic_deleted(struct meta_image *image, const struct meta_topic *t, 
     KB_ASSERT(image->mirrors.topics_count > 0);
     image->mirrors.topics_count--;
     struct kb_uuid source_id = {0};
-    if (meta_kvorum_stored(image) >= META_KVORUM_V10 && !KB_MUTANT("mirror-excludes-by-name"))
+    if (meta_kvorum_stored(image) >= META_STORED_V10 && !KB_MUTANT("mirror-excludes-by-name"))
         source_id = t->mirrored->source_topic_id;
     if (e != NULL && !snapshot)
         absent_set(e, t->name, false, source_id);

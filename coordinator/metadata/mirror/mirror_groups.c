@@ -1,6 +1,5 @@
 /* The consumer groups that a mirror hands over to this cluster while their topics are still being
  * copied (rule 14.16). */
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/mem.h"
 #include "proto/base/quote.h"
@@ -118,10 +117,6 @@ struct meta_verdict meta_mirror_begin_handovers(struct meta_mirror_command *k,
     size_t ids_bytes = 0;
     if (req->n_groups == 0)
         return meta_fine();
-    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_GROUP_HANDOVER))
-        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION,
-                           "A group's handover needs kvorum.version 13. Upgrade every node, then "
-                           "run: kvorum feature upgrade");
     for (size_t i = 0; i < total; i++) {
         waiting += is_waiting(&groups[i]);
         ids_bytes += is_waiting(&groups[i]) ? (size_t)groups[i].id.size : 0;

@@ -1,7 +1,6 @@
 /* Which halts `resume` may end, and what a leader must know to detect lost tombstones. */
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/mutant.h"
 #include "proto/kafka/names.h"
@@ -33,10 +32,6 @@ struct meta_verdict meta_mirror_end_halts(struct meta_mirror_command *k,
                                           const struct meta_topic *const *topics, size_t count,
                                           bool skip_deleted)
 {
-    if (skip_deleted && !meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRROR_SKIPS))
-        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION,
-                           "Skipping deleted records needs kvorum.version 9. Finalize the upgrade "
-                           "first.");
     for (size_t i = 0; i < count; i++) {
         const struct meta_topic *t = topics[i];
         const char *lasting = lasting_halt(k, t);
@@ -73,7 +68,7 @@ void meta_mirror_note_retention(struct meta_mirror_command *k, const struct meta
     changed.configs = *next;
     const struct meta_log_config before = config_of(k, t);
     const struct meta_log_config after = config_of(k, &changed);
-    if (!before.cleanup_compact || !meta_kvorum_at_least(k->c->image, META_KVORUM_V9) ||
+    if (!before.cleanup_compact ||
         (after.cleanup_compact && after.delete_retention_ms <= before.delete_retention_ms))
         return;
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);

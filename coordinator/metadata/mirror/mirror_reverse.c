@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "coordinator/metadata/tier/tier.h"
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/cluster/reversal.h"
 #include "proto/kafka/names.h"
@@ -261,8 +260,6 @@ struct meta_verdict meta_mirror_reverse(struct meta_mirror_command *k,
 {
     const struct meta_mirror *m = k->mirror;
     bool preparing = m->reversal == META_REVERSAL_PREPARING;
-    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_REVERSAL))
-        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_REVERSAL_NEEDS_LEVEL);
     if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_FENCE && preparing)
         return fence(k, req->fence);
     if (req->action_case == KVORUM__MIRROR_REQUEST__ACTION_REWIND && preparing)

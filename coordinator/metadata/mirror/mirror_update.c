@@ -1,7 +1,6 @@
 /* Brokers' updates of mirrors: from the partitions' leaders, and from the polling broker. */
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/assert.h"
 #include "proto/base/map.h"
@@ -316,8 +315,6 @@ static struct meta_verdict run(struct meta_mirror_command *k, struct meta_mirror
     bool has_findings = update->source_brokers != NULL || update->started;
     int parts = has_findings + (update->n_partitions > 0) + (update->n_topics > 0) +
                 (update->n_acls > 0) + (update->ready != NULL) + (update->n_handovers > 0);
-    if (!meta_kvorum_at_least(k->c->image, KC_LEVEL_MIRRORS))
-        return meta_refuse(k->arena, KW_UNSUPPORTED_VERSION, META_MIRROR_NEEDS_LEVEL);
     if (b == NULL || b->epoch != sender.broker_epoch)
         return (struct meta_verdict){.error = KW_STALE_BROKER_EPOCH};
     if (parts > 1)

@@ -3,12 +3,10 @@
 #include <string.h>
 
 #include "coordinator/metadata/tier/tier.h"
-#include "coordinator/metadata/features.h"
 
 bool meta_mirror_can_tier(const struct meta_image *image)
 {
-    return meta_kvorum_at_least(image, META_KVORUM_V9) &&
-           meta_broker_without(image, META_ABILITY_TIERING) < 0;
+    return meta_broker_without(image, META_ABILITY_TIERING) < 0;
 }
 
 static const char *value_of(const struct meta_configs *own, enum meta_topic_key key)

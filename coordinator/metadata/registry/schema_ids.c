@@ -20,7 +20,7 @@ int32_t meta_highest_schema_id(const struct meta_image *image)
 
 int32_t meta_highest_legacy_schema_id(const struct meta_image *image)
 {
-    return meta_kvorum_stored(image) >= META_KVORUM_V10 ? image->highest_legacy_schema_id
+    return meta_kvorum_stored(image) >= META_STORED_V10 ? image->highest_legacy_schema_id
                                                         : INT32_MAX;
 }
 
@@ -36,7 +36,7 @@ static int apply_record(const struct meta_replay *replay)
     image->schema_ids_origin = r->origin;
     if (r->has_highest_legacy)
         image->highest_legacy_schema_id = r->highest_legacy;
-    else if (meta_kvorum_stored(image) < META_KVORUM_V10)
+    else if (meta_kvorum_stored(image) < META_STORED_V10)
         image->highest_legacy_schema_id = r->highest;
     return 0;
 }
@@ -58,7 +58,7 @@ static void emit_section(const struct meta_image *image, enum meta_section secti
     Kc__SchemaIdsRecord ids;
     const Kc__Record record = record_of(&ids, image->highest_schema_id, image->schema_ids_origin);
     ids.highest_legacy = image->highest_legacy_schema_id;
-    ids.has_highest_legacy = ids.highest_legacy > 0 && meta_kvorum_stored(image) >= META_KVORUM_V10;
+    ids.has_highest_legacy = ids.highest_legacy > 0 && meta_kvorum_stored(image) >= META_STORED_V10;
     if (ids.highest > 0 && !KB_MUTANT("snapshot-forgets-schema-ids"))
         emit(arg, &record);
 }
@@ -98,8 +98,6 @@ int16_t meta_controller_schema_ids_update(struct meta_controller *c, const struc
         meta_topic_partition(meta_image_topic(image, KC_REGISTRY_TOPIC), 0);
     ProtobufCMessage *message = NULL;
     Kc__SchemaIdsRecord ids;
-    if (!meta_kvorum_at_least(image, KC_LEVEL_REGISTRY))
-        return KW_UNSUPPORTED_VERSION;
     if (kc_unpack(&kvorum__registry_ids_update__descriptor, u->arena, u->body, u->body.size,
                   &message) < 0)
         return KW_INVALID_REQUEST;

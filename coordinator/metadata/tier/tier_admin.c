@@ -1,7 +1,6 @@
 /* The controller's checks of what a leader has uploaded (rule 15.2). */
 #include "coordinator/metadata/tier/tier_private.h"
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/bucket/folder_private.h"
 #include "coordinator/metadata/update.h"
 #include "proto/base/mutant.h"
@@ -51,15 +50,13 @@ static int16_t check_cleanup(const struct meta_image *image, const Kc__TierClean
 
 static int16_t check_bucket_id(const struct meta_image *image, uint64_t id)
 {
-    if (id == 0 || !meta_kvorum_at_least(image, META_KVORUM_V8))
+    if (id == 0)
         return KW_INVALID_REQUEST;
     return image->bucket_id == 0 ? KW_NONE : KW_INVALID_UPDATE_VERSION;
 }
 
 static int16_t check_marker(const struct meta_image *image, const Kc__FolderRecord *r)
 {
-    if (!meta_kvorum_at_least(image, KC_LEVEL_BUCKET_FOLDERS))
-        return KW_INVALID_REQUEST;
     return meta_folder_is_next_marker(image, r) ? KW_NONE : KW_INVALID_UPDATE_VERSION;
 }
 

@@ -2,7 +2,6 @@
  * begin with Kafka's words, which scripts match. */
 #include <inttypes.h>
 
-#include "coordinator/metadata/features.h"
 #include "coordinator/metadata/copy.h"
 #include "coordinator/metadata/tier/tier_private.h"
 
@@ -64,10 +63,6 @@ static struct meta_verdict check_enabling(const struct check *k, const char *nam
                                           const struct meta_topic *old)
 {
     int32_t broker = meta_broker_without(k->c->image, META_ABILITY_TIERING);
-    if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V8))
-        return meta_refuse(k->arena, KW_INVALID_CONFIG,
-                           "Tiered storage needs kvorum.version 8. Upgrade every node, then run: "
-                           "kvorum feature upgrade");
     if (broker >= 0)
         return meta_refuse(k->arena, KW_INVALID_CONFIG,
                            "Tiered Storage functionality is disabled in the broker %d. Give every "
@@ -76,16 +71,10 @@ static struct meta_verdict check_enabling(const struct check *k, const char *nam
     if (meta_topic_name_internal(name))
         return meta_refuse(k->arena, KW_INVALID_CONFIG, "The internal topic %s cannot be tiered.",
                            name);
-    if (old == NULL || !meta_topic_is_read_only(old))
-        return meta_fine();
-    if (meta_topic_is_from_backup(old))
+    if (old != NULL && meta_topic_is_read_only(old) && meta_topic_is_from_backup(old))
         return meta_refuse(k->arena, KW_INVALID_CONFIG,
                            "Topic %s is still being copied. Turn tiering on when it is writable.",
                            name);
-    if (!meta_kvorum_at_least(k->c->image, META_KVORUM_V9))
-        return meta_refuse(k->arena, KW_INVALID_CONFIG,
-                           "Tiering a mirror's copy needs kvorum.version 9. Upgrade every node, "
-                           "then run: kvorum feature upgrade");
     return meta_fine();
 }
 

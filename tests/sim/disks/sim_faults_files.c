@@ -4,7 +4,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/base/mem.h"
 #include "replication/log/dir/dir_text.h"
 #include "tests/sim/disks/sim_cluster_disks.h"
@@ -231,7 +231,7 @@ bool sim_faults_files_begin(struct episode *e)
     struct sim_dir root;
     if (e->fault != SIM_FAULT_FILES)
         return false;
-    if (sim_metadata_check_level(sim_cluster_metadata(e->faults->cluster)) < META_KVORUM_V9 ||
+    if (sim_metadata_check_level(sim_cluster_metadata(e->faults->cluster)) < META_KVORUM_FLOOR ||
         !sim_disk_dir(disk_at(e, e->disk), ROOT, false, &root))
         return true;
     e->old_files = kb_new(struct old_files);

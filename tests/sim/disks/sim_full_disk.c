@@ -315,8 +315,6 @@ static void free_space(struct sim_full_disk *f)
 {
     static const char *const names[] = {"the deletion", "retention.ms", "retention.bytes"};
     enum remedy remedy = (enum remedy)kb_prng_below(&f->prng, 3);
-    if (!meta_kvorum_at_least(sim_cluster_node(f->cluster, 0)->image, META_KVORUM_V6))
-        remedy = REMEDY_DELETE;
     uint32_t first = remedy == REMEDY_DELETE ? (uint32_t)f->topics.topic[BALLAST].partitions : 0;
     uint32_t full = count_full(f);
     uint64_t began_ms = now_ms(f);
@@ -357,8 +355,6 @@ static void set_foreign_bytes(struct sim_full_disk *f, uint64_t bytes)
 
 static bool free_early(struct sim_full_disk *f)
 {
-    if (!meta_kvorum_at_least(sim_cluster_node(f->cluster, 0)->image, META_KVORUM_V6))
-        return true;
     uint64_t until_ms = now_ms(f) + SETUP_LIMIT_MS;
     while (largest_ballast(f) < EARLY_BYTES && now_ms(f) < until_ms)
         (void)produce(f, 0, -1, VALUE_BYTES_MAX / 2);

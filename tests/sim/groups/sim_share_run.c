@@ -2,7 +2,7 @@
 
 #include "broker/node/base/state.h"
 #include "coordinator/metadata/config/dynamic_config.h"
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/base/mem.h"
 #include "tests/sim/groups/sim_share.h"
 #include "tests/sim/txn/sim_txn_wire.h"
@@ -34,7 +34,6 @@ struct sim_shares {
     /* The queue lacks its last partition until the group has accepted this many records; 0 = it has
      * all from the start. */
     uint32_t grows_after;
-    bool finds_added; /* the group got its state at a level that counts partitions */
     struct sim_share_producer *producer; /* NULL until everything is set up */
     struct sim_share_member *members[MEMBERS];
     /* After the faults. */
@@ -86,7 +85,7 @@ static void on_response(void *arg, const void *response)
 
 static bool is_finalized(const struct sim_shares *s)
 {
-    return sim_metadata_check_level(sim_cluster_metadata(s->x.cluster)) >= META_KVORUM_V3;
+    return sim_metadata_check_level(sim_cluster_metadata(s->x.cluster)) >= META_KVORUM_FLOOR;
 }
 
 static bool has_level(const struct meta_image *image)
@@ -106,11 +105,6 @@ static bool starts_at_latest(const struct meta_image *image)
            strcmp(meta_group_config(image, SIM_SHARE_GROUP, strlen(SIM_SHARE_GROUP),
                                     "share.auto.offset.reset"),
                   "latest") == 0;
-}
-
-static bool counts_partitions(const struct meta_image *image)
-{
-    return meta_kvorum_at_least(image, META_KVORUM_V13);
 }
 
 /* A node that is down catches up before it leads again. */
@@ -215,7 +209,7 @@ static void grow(struct sim_shares *s)
         .topics = &topic, .topics_count = 1, .timeout_ms = 1000};
     if (exists(s, LAST_PARTITION) || sim_share_check_accepted(s->x.check) < s->grows_after)
         return;
-    if (s->finds_added && !all_images(s, starts_at_latest))
+    if (!all_images(s, starts_at_latest))
         set_configs(s, "latest");
     else
         ask(s, 0, KW_API_CREATE_PARTITIONS, &rq, on_response);
@@ -226,7 +220,6 @@ static void on_tick(void *arg)
     struct sim_shares *s = arg;
     kb_timer_arm(s->timer, TICK_MS);
     if (s->producer == NULL && is_finalized(s) && set_up(s)) {
-        s->finds_added = all_images(s, counts_partitions);
         s->producer = sim_share_producer_new(&s->x);
     }
     if (s->producer != NULL && s->grows_after > 0)

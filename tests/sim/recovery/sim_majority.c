@@ -375,26 +375,11 @@ static bool elect(struct sim_majority *m)
     return led;
 }
 
-static void finalize_level(struct sim_majority *m)
-{
-    struct kw_update_features_request_update update;
-    const struct kw_update_features_request rq = {
-        .timeout_ms = 1000, .feature_updates = &update, .feature_updates_count = 1};
-    kw_update_features_request_update_init(&update);
-    update.feature = KW_STR("kvorum.version");
-    update.max_version_level = META_KVORUM_LATEST;
-    ask(m, KW_API_UPDATE_FEATURES, &rq);
-}
-
 static bool add_voters(struct sim_majority *m)
 {
     uint32_t missing = m->voters & new_nodes(m) & ~committed_voters(m);
     if (missing == 0)
         return true;
-    if (sim_metadata_check_level(sim_cluster_metadata(m->o.cluster)) < META_KVORUM_V3) {
-        finalize_level(m);
-        return false;
-    }
     const struct kw_add_raft_voter_request rq = {.timeout_ms = 1000,
                                                  .voter_id = (int32_t)take_any(m, &missing) + 1,
                                                  .ack_when_committed = true};

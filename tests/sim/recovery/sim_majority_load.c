@@ -1,7 +1,6 @@
 #include "tests/sim/recovery/sim_majority_load.h"
 
 #include "broker/node/base/state.h"
-#include "coordinator/metadata/features.h"
 #include "proto/base/mem.h"
 #include "tests/sim/sim_consumer.h"
 #include "tests/sim/sim_net.h"
@@ -257,8 +256,7 @@ struct sim_majority_load *sim_majority_load_new(const struct sim_majority_load_o
     l->late_history = sim_history_new(options->checks, sim_topics_partitions(&late_topics));
     l->txn_checks.on_failure = on_txn_failure;
     l->txn_checks.arg = l;
-    if (sim_metadata_check_level(sim_cluster_metadata(options->cluster)) >= META_KVORUM_V2)
-        l->txns = sim_txn_check_new(&l->txn_checks);
+    l->txns = sim_txn_check_new(&l->txn_checks);
     return l;
 }
 

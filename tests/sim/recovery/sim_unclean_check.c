@@ -12,7 +12,6 @@
 #include "tests/sim/sim_probe.h"
 
 enum {
-    SURVEY_LEVEL = 6,
     /* A silent replica is passed over after 10 s, which may begin before the record is committed.
      */
     SURVEY_WAIT_US = 7000000,
@@ -165,7 +164,7 @@ void sim_unclean_check_record(struct sim_unclean_check *c, const struct sim_elec
         return;
     sim_world_note(c->world, "unclean election of node %d", e->leader);
     uint32_t winner = (uint32_t)e->leader - 1;
-    if (e->level < SURVEY_LEVEL || waited_us >= SURVEY_WAIT_US || !is_judged(c, winner))
+    if (waited_us >= SURVEY_WAIT_US || !is_judged(c, winner))
         return;
     for (uint32_t i = 0; i < sim_cluster_nodes(c->cluster); i++) {
         if (i == winner || !is_judged(c, i) || (e->live >> (i + 1) & 1) == 0)

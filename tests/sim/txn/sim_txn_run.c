@@ -1,6 +1,6 @@
 #include "tests/sim/txn/sim_txn_run.h"
 
-#include "coordinator/metadata/features.h"
+#include "coordinator/metadata/floor.h"
 #include "proto/base/mem.h"
 #include "tests/sim/txn/sim_txn_producer.h"
 #include "tests/sim/txn/sim_txn_watch.h"
@@ -64,7 +64,7 @@ static uint64_t draw(struct sim_txns *t, uint64_t low, uint64_t high)
 
 static bool is_finalized(const struct sim_txns *t)
 {
-    return sim_metadata_check_level(sim_cluster_metadata(t->options.cluster)) >= META_KVORUM_V2;
+    return sim_metadata_check_level(sim_cluster_metadata(t->options.cluster)) >= META_KVORUM_FLOOR;
 }
 
 /* ---- topics ---- */
@@ -222,7 +222,7 @@ static void on_tick(void *arg)
         return;
     sim_txn_watch_compare(t->watch, SIM_CHECK_T11);
     sim_check(t->options.checks, SIM_CHECK_R19, !ensure_topic(t, SIM_TXN_STATE) || is_finalized(t),
-              "__transaction_state exists before kvorum.version 2 is finalized");
+              "__transaction_state exists before the cluster has a level");
 }
 
 void sim_txns_start(struct sim_txns *t)

@@ -170,8 +170,6 @@ START_TEST(decide__a_deny_for_any_principal_wins)
         ck_assert_int_eq(create_all(t, list, 1), KW_NONE);
         ck_assert(
             !meta_acl_decide(t->committed, &with, KW_ACL_READ, KW_ACL_TOPIC, KW_STR("t")).allowed);
-        ck_assert(meta_acls_deny_roles(t->committed, with.roles) ==
-                  (list[0].principal.data[0] == 'R'));
         ck_assert_int_eq(delete_all(t, &all, 1), count);
     }
     (void)toy_free(t);

@@ -1,5 +1,5 @@
-/* Scenario: a cluster is upgraded level by level, and an operator tries to set every dynamic key.
- * The controller accepts each key from the level at which it was released, and never earlier. */
+/* Scenario: in a cluster that is not finalized yet, an operator sets every dynamic key that has
+ * been released. A key that the previous release lacks must not be accepted unnoticed. */
 #include "coordinator/metadata/config/client_metrics.h"
 #include "coordinator/metadata/config/settings.h"
 #include "coordinator/metadata/config/store_configs.h"
@@ -13,14 +13,13 @@
 
 enum { NAME_SIZE = 128 };
 
-/* Add a new key here. Never move a released one: with a lower level, older nodes would ignore the
- * key, and with a higher level, a cluster could no longer change a value that it has. */
+/* The keys of the previous release. Its nodes would ignore any other key, and could not remove it
+ * after a rollback. */
 static const struct released {
     enum meta_resource type;
-    int16_t level;
     const char *names; /* each ends with a space */
 } released[] = {
-    {META_RESOURCE_TOPIC, 1,
+    {META_RESOURCE_TOPIC,
      "cleanup.policy compression.gzip.level compression.lz4.level compression.type "
      "compression.zstd.level delete.retention.ms errors.deadletterqueue.group.enable "
      "file.delete.delay.ms flush.messages flush.ms follower.replication.throttled.replicas "
@@ -31,10 +30,10 @@ static const struct released {
      "remote.copy.lag.bytes remote.copy.lag.ms remote.log.copy.disable "
      "remote.log.delete.on.disable remote.storage.enable retention.bytes retention.ms "
      "segment.bytes segment.index.bytes segment.jitter.ms segment.ms "
-     "unclean.leader.election.enable "},
-    {META_RESOURCE_TOPIC, 8, "internal.segment.bytes "},
-    {META_RESOURCE_TOPIC, 9, "kvorum.delivery.delay.ms "},
-    {META_RESOURCE_BROKER, 1,
+     "unclean.leader.election.enable "
+     "internal.segment.bytes "
+     "kvorum.delivery.delay.ms "},
+    {META_RESOURCE_BROKER,
      "compression.gzip.level compression.lz4.level compression.type compression.zstd.level "
      "log.cleaner.delete.retention.ms log.cleaner.max.compaction.lag.ms "
      "log.cleaner.min.cleanable.ratio log.cleaner.min.compaction.lag.ms log.cleanup.policy "
@@ -44,8 +43,8 @@ static const struct released {
      "log.message.timestamp.type log.preallocate log.remote.copy.lag.bytes "
      "log.remote.copy.lag.ms log.retention.bytes log.retention.ms log.roll.jitter.ms log.roll.ms "
      "log.segment.bytes log.segment.delete.delay.ms max.decompressed.message.bytes "
-     "message.max.bytes min.insync.replicas unclean.leader.election.enable "},
-    {META_RESOURCE_BROKER, 3,
+     "message.max.bytes min.insync.replicas unclean.leader.election.enable "
+
      "background.threads cordoned.log.dirs follower.replication.throttled.rate "
      "group.consumer.assignment.interval.ms group.consumer.assignor.offload.enable "
      "group.share.assignment.interval.ms group.share.assignor.offload.enable "
@@ -54,8 +53,8 @@ static const struct released {
      "log.cleaner.io.buffer.size log.cleaner.threads max.connections num.io.threads "
      "num.network.threads num.recovery.threads.per.data.dir num.replica.fetchers "
      "producer.id.expiration.ms remote.log.manager.copy.max.bytes.per.second "
-     "replica.alter.log.dirs.io.max.bytes.per.second "},
-    {META_RESOURCE_BROKER, 8,
+     "replica.alter.log.dirs.io.max.bytes.per.second "
+
      "group.streams.assignment.interval.ms group.streams.assignor.offload.enable "
      "listener.name.client.ssl.key.location listener.name.client.ssl.key.password "
      "listener.name.client.ssl.keystore.certificate.chain listener.name.client.ssl.keystore.key "
@@ -63,26 +62,26 @@ static const struct released {
      "listener.name.client.ssl.keystore.type listener.name.client.ssl.truststore.certificates "
      "listener.name.client.ssl.truststore.location listener.name.client.ssl.truststore.password "
      "listener.name.client.ssl.truststore.type max.connections.per.ip "
-     "max.connections.per.ip.overrides "},
-    {META_RESOURCE_BROKER, 12,
+     "max.connections.per.ip.overrides "
+
      "kvorum.backup.keep offsets.retention.minutes transactional.id.expiration.ms "},
-    {META_RESOURCE_GROUP, 3,
+    {META_RESOURCE_GROUP,
      "consumer.assignment.interval.ms consumer.assignor.offload.enable "
      "consumer.heartbeat.interval.ms consumer.session.timeout.ms "
      "errors.deadletterqueue.copy.record.enable errors.deadletterqueue.topic.name "
      "share.assignment.interval.ms share.assignor.offload.enable share.auto.offset.reset "
      "share.delivery.count.limit share.heartbeat.interval.ms share.isolation.level "
      "share.partition.max.record.locks share.record.lock.duration.ms "
-     "share.renew.acknowledge.enable share.session.timeout.ms "},
-    {META_RESOURCE_GROUP, 8,
+     "share.renew.acknowledge.enable share.session.timeout.ms "
+
      "streams.acceptable.recovery.lag streams.assignment.interval.ms streams.assignor.name "
      "streams.assignor.offload.enable streams.heartbeat.interval.ms "
      "streams.initial.rebalance.delay.ms streams.num.standby.replicas "
      "streams.num.warmup.replicas streams.rack.aware.assignment.tags streams.session.timeout.ms "
-     "streams.task.offset.interval.ms "},
-    {META_RESOURCE_GROUP, 9, "kvorum.share.retry.backoff.ms "},
-    {META_RESOURCE_GROUP, 12, "kvorum.stuck.after.ms "},
-    {META_RESOURCE_CLIENT_METRICS, 8, "interval.ms match metrics "},
+     "streams.task.offset.interval.ms "
+     "kvorum.share.retry.backoff.ms "
+     "kvorum.stuck.after.ms "},
+    {META_RESOURCE_CLIENT_METRICS, "interval.ms match metrics "},
 };
 static const struct released *const released_end = released + sizeof(released) / sizeof(*released);
 
@@ -143,45 +142,40 @@ static int16_t try_create(struct toy *t, const char *key)
     return response.topics[0].error_code;
 }
 
-static void try_keys(struct toy *t, const struct released *row, int level)
+static void try_keys(struct toy *t, const struct released *row)
 {
-    const int16_t expected = level >= row->level ? KW_NONE : KW_UNSUPPORTED_VERSION;
     char name[NAME_SIZE];
     for (const char *cursor = row->names; next_name(&cursor, name);) {
         int16_t error = try_alter(t, row->type, name);
-        ck_assert_msg(error == expected, "%s at level %d: error %d", name, level, error);
+        ck_assert_msg(error == KW_NONE, "%s: error %d", name, error);
         if (row->type != META_RESOURCE_TOPIC)
             continue;
         error = try_create(t, name);
-        ck_assert_msg(error == expected, "a new topic with %s at level %d: error %d", name, level,
-                      error);
+        ck_assert_msg(error == KW_NONE, "a new topic with %s: error %d", name, error);
     }
 }
 
-START_TEST(released_keys__keep_their_levels)
+START_TEST(released_keys__are_accepted_at_the_floor)
 {
     struct toy *t = toy_up(3);
     (void)toy_topic(t, "a", "1,2,3", NULL);
-    for (int level = META_KVORUM_FLOOR; level <= META_KVORUM_LATEST; level++) {
-        toy_finalize(t, (int16_t)level);
-        for (const struct released *row = released; row < released_end; row++)
-            try_keys(t, row, level);
-    }
+    toy_finalize(t, META_KVORUM_FLOOR);
+    for (const struct released *row = released; row < released_end; row++)
+        try_keys(t, row);
     (void)toy_free(t);
 }
 END_TEST
 
-/* The level in released[], or 0. */
-static int16_t listed_level(enum meta_resource type, const char *key)
+static bool is_listed(enum meta_resource type, const char *key)
 {
     char name[NAME_SIZE];
     for (const struct released *row = released; row < released_end; row++) {
         for (const char *cursor = row->names; row->type == type && next_name(&cursor, name);) {
             if (strcmp(name, key) == 0)
-                return row->level;
+                return true;
         }
     }
-    return 0;
+    return false;
 }
 
 static void expect_listed(enum meta_resource type, const char *name)
@@ -189,10 +183,9 @@ static void expect_listed(enum meta_resource type, const char *name)
     const struct meta_key *k = meta_key_find(type, name);
     if (k == NULL)
         return; /* a setting that needs a restart */
-    ck_assert_msg(listed_level(type, name) != 0,
-                  "Give %s the level of the next release, and add it to released[]", name);
-    ck_assert_msg(k->level == listed_level(type, name), "%s has level %d in its row", name,
-                  k->level);
+    ck_assert_msg(is_listed(type, name),
+                  "%s is new. See \"Adding a dynamic config\" in coordinator/metadata/README.md",
+                  name);
 }
 
 static void expect_table_listed(enum meta_resource type, const struct meta_key *(*table)(size_t *))
@@ -203,7 +196,7 @@ static void expect_table_listed(enum meta_resource type, const struct meta_key *
         expect_listed(type, keys[i].info.name);
 }
 
-START_TEST(dynamic_keys__all_have_a_level)
+START_TEST(dynamic_keys__are_all_listed)
 {
     for (size_t i = 0; i < meta_settings_count(); i++)
         expect_listed(META_RESOURCE_BROKER, meta_setting_at(i).info.name);
@@ -221,4 +214,4 @@ START_TEST(dynamic_keys__all_have_a_level)
 }
 END_TEST
 
-UNIT_MAIN("config_levels", released_keys__keep_their_levels, dynamic_keys__all_have_a_level)
+UNIT_MAIN("config_levels", released_keys__are_accepted_at_the_floor, dynamic_keys__are_all_listed)

@@ -66,7 +66,7 @@ START_TEST(legacy_ids__end_when_the_stored_level_rises)
 {
     for (int32_t legacy = 0; legacy <= 7; legacy += 7) {
         begin(CLOCK);
-        toy_finalize(t, META_KVORUM_V9);
+        toy_finalize(t, META_STORED_V9);
         ck_assert_int_eq(update(1, legacy, false), legacy);
         ck_assert_int_eq(meta_highest_legacy_schema_id(t->committed), INT32_MAX);
         toy_finalize(t, META_KVORUM_FLOOR);

@@ -402,7 +402,7 @@ START_TEST(create__starts_above_the_epochs_of_a_deleted_topic)
     struct kb_buf snapshot = {0};
     (void)toy_topic(t, "a", "1,2;3,2", NULL);
     (void)toy_topic(t, "b", "1", NULL);
-    toy_finalize(t, META_KVORUM_V1); /* whose snapshots lack the deleted topics */
+    toy_finalize(t, META_KVORUM_FIRST); /* whose snapshots lack the deleted topics */
     ck_assert_int_eq(create_again(t, "b"), 0);
     toy_finalize(t, META_KVORUM_FLOOR);
     toy_kill(t, 3);

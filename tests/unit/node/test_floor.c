@@ -69,7 +69,7 @@ START_TEST(level__rises_only_with_a_majority)
     ck_assert_int_eq(announced_minimum(1), META_KVORUM_FLOOR);
     fleet_start("2");
     expect_floor("12");
-    ck_assert_int_eq(announced_minimum(1), META_KVORUM_V1);
+    ck_assert_int_eq(announced_minimum(1), META_KVORUM_FIRST);
     fleet_start("3");
     expect_floor("123");
     fleet_end();

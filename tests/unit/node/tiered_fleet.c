@@ -110,7 +110,7 @@ void tiered_begin(uint64_t seed)
     tiered_faults = sim_bucket_settings(tiered_bucket);
     fleet_start("123");
     fleet_expect_cluster("123");
-    tiered_until(meta_kvorum_at_least(tiered_controller()->image, META_KVORUM_V8));
+    (void)tiered_controller(); /* waits for one */
     create_topic();
     tiered_set("remote.storage.enable", "true");
 }

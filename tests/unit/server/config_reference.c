@@ -142,7 +142,8 @@ static void setting_row(struct kb_buf *to, const json_t *key, const json_t *next
     put(to, " `", key, "default", "`");
     put(to, " (Kafka: `", key, "kafka_default", "`)");
     kb_buf_append_str(to, " |");
-    put(to, " from level ", key, "dynamic_level", "");
+    if (json_is_string(json_object_get(key, "dynamic_level")))
+        kb_buf_append_str(to, " yes");
     put(to, " | ", key, "documentation", "");
     put(to, " Broker key: `", key, "broker_key", "`.");
     kb_buf_append_str(to, " |\n");
