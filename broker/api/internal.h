@@ -107,10 +107,8 @@ uint64_t api_leader_until(const struct api_question *q, int32_t leader);
 /* Until when to wait for a topic that is being made on demand; asks for it. 0 = wait no longer. */
 uint64_t api_creation_until(const struct api_question *q, const char *topic);
 
-/* Ask the active controller to create a topic with the cluster's defaults (or the internal ones).
+/* Ask the active controller to create a topic (initial_topics.h). spec is borrowed for the call.
  * At most one request per name is under way; nothing is reported: the image will show the topic. */
-void api_auto_create(struct node *n, const char *topic);
-/* The same with explicit settings (initial_topics.h). spec is borrowed for the call. */
 struct node_topic_spec;
 void api_create_topic(struct node *n, const struct node_topic_spec *spec);
 /* At the controller: log a refusal of such a request, which no client gets to see. */

@@ -140,11 +140,6 @@ static void creation_end(struct node *n, const char *topic)
     }
 }
 
-void api_auto_create(struct node *n, const char *topic)
-{
-    api_create_topic(n, &(struct node_topic_spec){.name = topic, .partitions = -1, .replicas = -1});
-}
-
 void api_create_topic(struct node *n, const struct node_topic_spec *spec)
 {
     if (strlen(spec->name) <= META_TOPIC_NAME_MAX && creation_begin(n, spec->name))

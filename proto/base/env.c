@@ -535,11 +535,6 @@ void kb_fs_reclaim(struct kb_fs *fs, const char *path)
         fs->ops->reclaim(path);
 }
 
-int64_t kb_fs_wall_ms(struct kb_fs *fs)
-{
-    return fs->ops->wall_ms(fs);
-}
-
 uint64_t kb_fs_now_ms(struct kb_fs *fs)
 {
     return fs->ops->now_ms(fs);

@@ -410,7 +410,6 @@ int kb_fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *ret);
 /* Make the space of removed files count as free now. Btrfs otherwise takes up to 30 s. Best effort;
  * it may sync the whole volume, so no append may wait for it. */
 void kb_fs_reclaim(struct kb_fs *fs, const char *path);
-int64_t kb_fs_wall_ms(struct kb_fs *fs);
 uint64_t kb_fs_now_ms(struct kb_fs *fs);
 
 /* Helpers over the calls above (env.c). */
@@ -452,7 +451,6 @@ struct kb_fs_ops {
     int (*free_bytes)(struct kb_fs *, const char *path, uint64_t *ret);
     int (*volume)(struct kb_fs *, const char *path, struct kb_fs_volume *ret);
     void (*reclaim)(const char *path); /* NULL: freed space counts at once */
-    int64_t (*wall_ms)(struct kb_fs *);
     uint64_t (*now_ms)(struct kb_fs *);
 };
 struct kb_fs {

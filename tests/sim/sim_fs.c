@@ -300,7 +300,6 @@ static const struct kb_fs_ops fs_ops = {
     .unlock = fs_unlock,
     .free_bytes = fs_free_bytes,
     .volume = fs_volume,
-    .wall_ms = wall_ms,
     .now_ms = now_ms,
 };
 

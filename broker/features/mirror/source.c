@@ -408,13 +408,6 @@ static struct mirror_response *settings_failure(const struct mirror_source *s)
                           s->node->config.node_id, s->settings->error);
 }
 
-const char *mirror_source_user(const struct mirror_source *s)
-{
-    return s->settings != NULL && s->settings->error == NULL
-               ? kcl_settings_user(&s->settings->client)
-               : NULL;
-}
-
 /* ---- the timer ---- */
 
 static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)

@@ -134,7 +134,5 @@ const struct mirror_source_topic *mirror_source_topic(const struct mirror_source
 /* Leader -1 if it is unknown. */
 struct mirror_source_partition mirror_source_leader(const struct mirror_source *s,
                                                     const char *topic, int32_t partition);
-/* The SASL user, or NULL without SASL or before the first connection. */
-const char *mirror_source_user(const struct mirror_source *s);
 
 #endif

@@ -398,11 +398,6 @@ static int fs_volume(struct kb_fs *fs, const char *path, struct kb_fs_volume *re
     return 0;
 }
 
-static int64_t fs_wall_ms(struct kb_fs *fs)
-{
-    return srv_wall_ms();
-}
-
 static uint64_t fs_now_ms(struct kb_fs *fs)
 {
     (void)fs;
@@ -510,7 +505,6 @@ static const struct kb_fs_ops ops = {
     .free_bytes = fs_free_bytes,
     .volume = fs_volume,
     .reclaim = srv_volume_reclaim,
-    .wall_ms = fs_wall_ms,
     .now_ms = fs_now_ms,
 };
 

@@ -2,6 +2,7 @@
  * only node 1, for its whole life. */
 #include "broker/api/internal.h"
 #include "broker/node/quorum/quorum.h"
+#include "broker/node/request/create_topic.h"
 #include "tests/sim/sim_client.h"
 #include "tests/unit/node/fleet.h"
 
@@ -369,7 +370,9 @@ START_TEST(controller_only__votes_and_holds_no_replicas)
     ck_assert_ptr_null(
         meta_broker_endpoint(meta_image_broker(fleet_node(4)->image, 1), "PLAINTEXT"));
     fleet_node(4)->config.offsets_topic_replication_factor = 1;
-    api_auto_create(fleet_node(4), NODE_OFFSETS_TOPIC);
+    api_create_topic(
+        fleet_node(4),
+        &(struct node_topic_spec){.name = NODE_OFFSETS_TOPIC, .partitions = -1, .replicas = -1});
     fleet_run_for(1000);
     ck_assert_uint_eq(replication_of(NODE_OFFSETS_TOPIC), 1);
 

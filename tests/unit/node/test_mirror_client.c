@@ -178,7 +178,6 @@ START_TEST(login__follows_the_file_and_is_renewed_in_time)
     ck_assert_uint_eq(s.logins, 0);
     write_file(LOGIN("right") "bootstrap.servers=other:1,KAFKA:9092\n");
     ck_assert_int_eq(ask(MIRROR_TO_ANY), MIRROR_OK);
-    ck_assert_str_eq(mirror_source_user(source), "mirror");
     uint32_t accepted = s.accepted;
     for (int i = 0; i < 20; i++) {
         scripted_run_for(&s, 1000);
