@@ -10,6 +10,7 @@
 #include "proto/base/arena.h"
 #include "proto/base/bytes.h"
 #include "proto/base/uuid.h"
+#include "proto/cluster/field.h"
 
 /* Checked wrappers over protobuf-c, for bytes from peers and from disk. protobuf-c has no recursion
  * limit (our messages do not recurse), keeps unknown fields (up to 29 times the input) and does not
