@@ -11,6 +11,7 @@
 #include "broker/cli/manual.h"
 #include "broker/admin/util/local.h"
 #include "broker/admin/util/options.h"
+#include "proto/base/scoped.h"
 
 enum { PATIENCE_MS = 2000 };
 
@@ -133,7 +134,7 @@ static void ask_cluster(struct line *l, cli_client_fn *fn)
 /* kind NULL: of all kinds. The binary knows most keys without a cluster. */
 static void offer_keys(struct line *l, const char *kind, const char *suffix)
 {
-    json_t *keys = cli_local_keys();
+    json_auto_t *keys = cli_local_keys();
     bool known = kind == NULL;
     for (size_t i = 0; i < json_array_size(keys); i++) {
         const json_t *key = json_array_get(keys, i);
@@ -142,7 +143,6 @@ static void offer_keys(struct line *l, const char *kind, const char *suffix)
         known = true;
         offer_name(l->typed, kw_str_of(cli_json_text(key, "name")), suffix);
     }
-    json_decref(keys);
     l->key_suffix = suffix;
     if (!known && l->args.operands_count >= 2)
         ask_cluster(l, offer_described_keys);
@@ -150,10 +150,9 @@ static void offer_keys(struct line *l, const char *kind, const char *suffix)
 
 static void offer_profiles(const char *typed)
 {
-    json_t *names = cli_profile_names();
+    json_auto_t *names = cli_profile_names();
     for (size_t i = 0; i < json_array_size(names); i++)
         offer_name(typed, kw_str_of(json_string_value(json_array_get(names, i))), "");
-    json_decref(names);
 }
 
 /* "TOPIC|ID" is not TOPIC: it stands for a deleted one. */
@@ -264,10 +263,8 @@ static void complete(int count, char *const *words)
     words += help;
     const struct cli_command *c = cli_command_find(count - 1, words, &used);
     if (c != NULL) {
-        struct kb_arena arena;
-        kb_arena_init(&arena, CLI_ARENA_BYTES);
+        KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
         offer_arguments(c, count - used, words + used, &arena);
-        kb_arena_release(&arena);
         return;
     }
     for (size_t i = 0; (c = cli_command_at(i)) != NULL; i++) {

@@ -4,6 +4,7 @@
 #include <errno.h>
 
 #include "broker/admin/client/wire_private.h"
+#include "proto/base/scoped.h"
 
 int cli_client_open(struct cli_client *c, const struct cli_args *args)
 {
@@ -166,15 +167,13 @@ static void on_response(void *arg, int result, const void *response)
 
 static int send_request(struct cli_client *c, const struct wire_call *call, struct cli_request *r)
 {
-    struct kb_buf bytes = {0};
+    KB_SCOPED_BUF bytes = {0};
     if (r->message == NULL)
         return wire_send(r->peer_, call, r->request);
     kc_request_set_timeout(r->message, cli_server_timeout_ms(c));
     (void)kc_pack(&bytes, r->message);
     const struct kb_view body = kb_view_of(bytes.data, bytes.size);
-    int result = wire_send(r->peer_, call, &body);
-    kb_buf_release(&bytes);
-    return result;
+    return wire_send(r->peer_, call, &body);
 }
 
 /* The wire delivers the response to a message as bytes. Returns r->result. */
@@ -422,10 +421,8 @@ static int await_coordinator(struct cli_client *c, int8_t key_type, const char *
 {
     int result = 0;
     do {
-        struct kb_arena arena;
-        kb_arena_init(&arena, CLI_ARENA_BYTES);
+        KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
         result = find_coordinator(c, key_type, key, &arena, ret_id);
-        kb_arena_release(&arena);
     } while (result > 0 && cli_retriable(result) && cli_client_pause(c));
     return result;
 }

@@ -5,6 +5,7 @@
 
 #include "broker/admin/client/consume_private.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 enum { ARENA_BYTES = 64 << 20, EPOCH_JOIN = 0, EPOCH_LEAVE = -1 };
 
@@ -118,7 +119,7 @@ static void describe_member(const struct cli_membership *g, struct kb_arena *are
 void membership_heartbeat(struct cli_membership *g)
 {
     struct kw_consumer_group_heartbeat_request rq;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(ARENA_BYTES);
     if (g->beating || !membership_ready(g))
         return;
     if (cli_wire_version(g->options.wire, g->coordinator, KW_API_CONSUMER_GROUP_HEARTBEAT) < 0) {
@@ -132,7 +133,6 @@ void membership_heartbeat(struct cli_membership *g)
         choose_member_id(g);
     g->beating = true;
     g->leave_sent = g->state == GROUP_LEAVING;
-    kb_arena_init(&arena, ARENA_BYTES);
     kw_consumer_group_heartbeat_request_init(&rq);
     rq.group_id = kw_str_of(g->options.name);
     rq.member_id = kw_str_of(g->member_id);
@@ -142,5 +142,4 @@ void membership_heartbeat(struct cli_membership *g)
     describe_member(g, &arena, &rq);
     cli_wire_send(g->options.wire, g->coordinator, KW_API_CONSUMER_GROUP_HEARTBEAT, &rq,
                   GROUP_ANSWER_MS, on_response, g);
-    kb_arena_release(&arena);
 }

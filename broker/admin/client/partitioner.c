@@ -5,7 +5,7 @@
 #include <zlib.h>
 
 enum { MULTIPLIER = 0x5bd1e995, SHIFT = 24 };
-#define SEED 0x9747b28cU
+constexpr uint32_t SEED = 0x9747b28c;
 
 static uint32_t word_at(const uint8_t *p)
 {

@@ -1,7 +1,6 @@
 #ifndef CLI_PARTITIONER_H
 #define CLI_PARTITIONER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

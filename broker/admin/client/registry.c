@@ -2,6 +2,8 @@
 
 #include <errno.h>
 
+#include "proto/cluster/field.h"
+
 enum { PATIENCE_MS = 1500 }; /* longer than a broker holds a request */
 
 struct call {
@@ -114,8 +116,7 @@ static void read_further_pages(struct call *k)
     while (r->more && r->n_schemas > 0) {
         const Kvorum__RegistryResponse earlier = *r;
         next.after_subject = r->schemas[r->n_schemas - 1]->subject;
-        next.after_version = r->schemas[r->n_schemas - 1]->version;
-        next.has_after_version = true;
+        KC_SET(&next, after_version, r->schemas[r->n_schemas - 1]->version);
         if (original->has_limit && original->limit > 0)
             next.limit = original->limit - r->skipped - (uint32_t)r->n_schemas;
         call_leader(k);

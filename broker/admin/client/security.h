@@ -4,7 +4,6 @@
 /* The TLS settings and credentials of one user. Clients on one thread may share them, and must be
  * released first. Nothing here reads the environment or prints. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "proto/base/bytes.h"

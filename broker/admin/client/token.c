@@ -1,6 +1,7 @@
 /* OAUTHBEARER tokens from a file, or by the client credentials grant (RFC 6749 section 4.4). */
 #include "broker/admin/client/security_private.h"
 #include "broker/tls/fetch.h"
+#include "proto/base/scoped.h"
 
 #define CLIENT_KEY "sasl.oauthbearer.client.credentials.client."
 
@@ -8,7 +9,7 @@ enum { TOKEN_BYTES_MAX = 1 << 20, TIMEOUT_S = 20, LIFETIME_S_MAX = 86400 };
 
 static char *take_grant(struct cli_security *s, const struct kb_buf *body)
 {
-    json_t *grant = json_loadb((const char *)body->data, body->size, 0, NULL);
+    json_auto_t *grant = json_loadb((const char *)body->data, body->size, 0, NULL);
     const char *token = json_string_value(json_object_get(grant, "access_token"));
     json_int_t lifetime_s = json_integer_value(json_object_get(grant, "expires_in"));
     char *why = token != NULL ? kcl_settings_set_token(&s->settings, kb_view_str(token))
@@ -17,7 +18,6 @@ static char *take_grant(struct cli_security *s, const struct kb_buf *body)
         s->token_renew_ms = cli_now_ms() +
                             (uint64_t)(lifetime_s < LIFETIME_S_MAX ? lifetime_s : LIFETIME_S_MAX) *
                                 1000 / 2;
-    json_decref(grant);
     return why;
 }
 
@@ -33,8 +33,8 @@ static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
     const char *secret = kcl_settings_option(&s->settings, CLIENT_KEY "secret", "clientSecret");
     const char *scope = kcl_settings_option(&s->settings, "sasl.oauthbearer.scope", "scope");
     const char *encode = cli_security_get(s, "sasl.oauthbearer.header.urlencode");
-    struct kb_buf form = {0};
-    struct kb_buf authorization = {0};
+    KB_SCOPED_BUF form = {0};
+    KB_SCOPED_BUF authorization = {0};
     if (id == NULL || secret == NULL)
         return kb_strdup("set " CLIENT_KEY "id and " CLIENT_KEY "secret");
     tls_fetch_basic(id, secret, encode != NULL && strcasecmp(encode, "true") == 0, &authorization);
@@ -45,10 +45,7 @@ static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
                                 s->settings.jaas.entries); /* where Kafka's client looks */
     fetch.form = (const char *)form.data;
     fetch.authorization = (const char *)authorization.data;
-    char *why = tls_fetch(&fetch, body);
-    kb_buf_release(&form);
-    kb_buf_release(&authorization);
-    return why;
+    return tls_fetch(&fetch, body);
 }
 
 char *cli_security_renew_token(struct cli_security *s)
@@ -56,7 +53,7 @@ char *cli_security_renew_token(struct cli_security *s)
     const struct tls_fetch fetch = {.url = cli_security_get(s, KCL_TOKEN_URL_KEY),
                                     .bytes_max = TOKEN_BYTES_MAX,
                                     .timeout_s = TIMEOUT_S};
-    struct kb_buf body = {0};
+    KB_SCOPED_BUF body = {0};
     if (fetch.url == NULL || cli_now_ms() < s->token_renew_ms)
         return NULL;
     bool file = strncmp(fetch.url, "file:", strlen("file:")) == 0;
@@ -67,6 +64,5 @@ char *cli_security_renew_token(struct cli_security *s)
                                             file ? fetch.url : KCL_TOKEN_URL_KEY, cause)
                               : NULL;
     (void)kb_free(cause);
-    kb_buf_release(&body);
     return why;
 }

@@ -7,6 +7,7 @@
 
 #include "broker/admin/client/security_private.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 enum {
     RETRY_MS_FIRST = 20,
@@ -147,9 +148,8 @@ static void on_frame(void *arg, const uint8_t *data, size_t size)
 {
     struct wire_peer *p = arg;
     struct wire_call *call = TAILQ_FIRST(&p->calls);
-    struct kb_arena scratch;
+    KB_SCOPED_ARENA scratch = kb_arena_empty(ANSWER_ARENA_BYTES);
     void *response = NULL;
-    kb_arena_init(&scratch, ANSWER_ARENA_BYTES);
     int r = call != NULL ? decode(call, kb_view_of(data, size), &scratch, &response) : -EPROTO;
     if (r < 0) {
         wire_peer_close(p, r);
@@ -160,7 +160,6 @@ static void on_frame(void *arg, const uint8_t *data, size_t size)
         call_end(call, 0, response);
         cli_wire_poke(p->wire);
     }
-    kb_arena_release(&scratch);
 }
 
 int wire_send(struct wire_peer *p, const struct wire_call *call, const void *request)

@@ -1,6 +1,8 @@
 #include "broker/admin/registry/candidate.h"
 
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/unpack.h"
 
 void cli_candidate_init(struct cli_candidate *c)
@@ -23,8 +25,7 @@ void cli_candidate_refer(struct cli_candidate *c, struct kb_arena *arena, const 
     kvorum__registry_reference__init(to);
     to->name = kc_str(name);
     to->subject = kc_str(subject);
-    to->has_version = true;
-    to->version = version;
+    KC_SET(to, version, version);
     if (c->schema.references == NULL)
         c->schema.references = kb_arena_calloc(arena, KC_REGISTRY_REFERENCES_MAX, sizeof(void *));
     KB_ASSERT(c->schema.n_references < KC_REGISTRY_REFERENCES_MAX);
@@ -107,12 +108,9 @@ static bool has_same_references(const Kvorum__RegistrySchema *a, const Kvorum__R
 
 static bool is_absent_or_equal(const char *sent, const char *stored)
 {
-    json_t *a = cli_registry_object(sent);
-    json_t *b = cli_registry_object(stored);
-    bool equal = a == NULL || json_equal(a, b) || json_object_size(a) + json_object_size(b) == 0;
-    json_decref(a);
-    json_decref(b);
-    return equal;
+    json_auto_t *a = cli_registry_object(sent);
+    json_auto_t *b = cli_registry_object(stored);
+    return a == NULL || json_equal(a, b) || json_object_size(a) + json_object_size(b) == 0;
 }
 
 static bool matches_besides_text(const Kvorum__RegistrySchema *sent,
@@ -209,11 +207,10 @@ static enum likeness likeness_of(struct cli_history *h, const struct cli_candida
 static const Kvorum__RegistrySchema *copy_of(struct cli_registry *r,
                                              const Kvorum__RegistrySchema *s)
 {
-    struct kb_buf bytes = {0};
+    KB_SCOPED_BUF bytes = {0};
     ProtobufCMessage *copy = NULL;
     size_t size = kc_pack(&bytes, &s->base);
     (void)kc_unpack(s->base.descriptor, r->arena, kb_view_of(bytes.data, size), size, &copy);
-    kb_buf_release(&bytes);
     return copy != NULL ? (const Kvorum__RegistrySchema *)copy
                         : cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "Out of memory");
 }
@@ -279,7 +276,7 @@ static void compare(struct cli_registry *r, struct cli_candidate *c, struct cli_
     struct sch_schema *old = cli_history_parse(h, stored, 0);
     if (h->failed)
         return;
-    json_t *messages = json_array();
+    json_auto_t *messages = json_array();
     if (old == NULL)
         (void)json_array_append_new(messages, cli_text_json(r->message));
     else if (!sch_compatible(c->parsed_, old, (enum sch_direction)direction, messages))
@@ -289,7 +286,6 @@ static void compare(struct cli_registry *r, struct cli_candidate *c, struct cli_
                                     json_sprintf("version %d: %s", stored->version,
                                                  json_string_value(json_array_get(messages, i))));
     c->compared++;
-    json_decref(messages);
     (void)sch_free(old);
 }
 
@@ -340,7 +336,7 @@ bool cli_candidate_check(struct cli_registry *r, struct cli_candidate *c, int32_
 /* Clients match the first words. */
 static void *refuse_conflicts(struct cli_registry *r, const struct cli_candidate *c)
 {
-    struct kb_buf list = {0};
+    KB_SCOPED_BUF list = {0};
     for (size_t i = 0; i < json_array_size(c->conflicts); i++)
         kb_buf_printf(&list, "%s%s", i > 0 ? "; " : "",
                       json_string_value(json_array_get(c->conflicts, i)));
@@ -348,7 +344,6 @@ static void *refuse_conflicts(struct cli_registry *r, const struct cli_candidate
                               "Schema being registered is incompatible with an earlier schema for "
                               "subject \"%s\" at level %s: %.*s",
                               c->schema.subject, c->level, (int)list.size, (const char *)list.data);
-    kb_buf_release(&list);
     return NULL;
 }
 
@@ -358,11 +353,10 @@ static char *text_to_store(struct cli_registry *r, const struct cli_candidate *c
 {
     if (c->schema.has_id)
         return c->schema.text;
-    json_t *config = cli_registry_config(settings);
+    json_auto_t *config = cli_registry_config(settings);
     bool normalize = c->normalize || json_is_true(json_object_get(config, "normalize"));
     char *text = sch_print(c->parsed_, normalize ? SCH_NORMALIZED : SCH_STORED);
     char *kept = kb_arena_strndup(r->arena, text, strlen(text));
-    json_decref(config);
     (void)kb_free(text);
     return kept;
 }
@@ -376,8 +370,7 @@ static bool number_as_next(struct cli_registry *r, Kvorum__RegistrySchema *schem
                                              .may_be_empty = true};
     const Kvorum__RegistryResponse *last = cli_registry_find(r, filter);
     if (last != NULL && last->n_schemas > 0 && last->schemas[0]->version < INT32_MAX) {
-        schema->has_version = true;
-        schema->version = last->schemas[0]->version + 1;
+        KC_SET(schema, version, last->schemas[0]->version + 1);
     }
     return last != NULL;
 }
@@ -398,8 +391,7 @@ static const Kvorum__RegistrySchema *store(struct cli_registry *r, struct cli_ca
         schema.rule_set = schema.rule_set != NULL ? schema.rule_set : latest->rule_set;
     }
     add.schema = &schema;
-    add.has_changed_at = true;
-    add.changed_at = head->changed_at;
+    KC_SET(&add, changed_at, head->changed_at);
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_ADD;
     request.add = &add;
     const Kvorum__RegistryResponse *response = cli_registry_send(r, &request);

@@ -2,6 +2,7 @@
 
 #include "broker/admin/registry/catalog.h"
 #include "proto/base/map.h"
+#include "proto/base/scoped.h"
 #include "proto/cluster/guid.h"
 
 enum { MISFITS_MAX = 8, MISFIT_BYTES_MAX = 128 };
@@ -98,14 +99,12 @@ static struct cli_decoded decode_by_header(struct cli_decoder *d, struct kb_view
         memcpy(name.guid.bytes, header.data + 1, sizeof(name.guid));
     else if (!sch_record_id(header, &name.id) || name.id <= 0)
         return (struct cli_decoded){.why = kb_strdup("its schema header has no id or GUID")};
-    struct kb_buf framed = {0};
+    KB_SCOPED_BUF framed = {0};
     kb_buf_append(&framed, any_id, sizeof(any_id));
     kb_buf_append(&framed, header.data + used, header.size - used);
     kb_buf_append(&framed, payload.data, payload.size);
-    struct cli_decoded decoded = decode_with(name, cli_catalog_find(d->catalog, name),
-                                             kb_view_of(framed.data, framed.size), payload);
-    kb_buf_release(&framed);
-    return decoded;
+    return decode_with(name, cli_catalog_find(d->catalog, name),
+                       kb_view_of(framed.data, framed.size), payload);
 }
 
 /* ---- keys ---- */

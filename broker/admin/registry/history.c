@@ -1,6 +1,7 @@
 #include "broker/admin/registry/history.h"
 
 #include "proto/base/assert.h"
+#include "proto/cluster/field.h"
 
 /* The limits of the dependency cache. Each is enough for the dependencies of two schemas of the
  * maximum size. */
@@ -59,8 +60,7 @@ static void keep(struct cli_dependencies *d, Kvorum__RegistrySchema *s)
         return;
     kvorum__registry_reference__init(name);
     name->subject = s->subject;
-    name->has_version = true;
-    name->version = s->version;
+    KC_SET(name, version, s->version);
     kb_array_reserve(d->known_, count, d->known_capacity_);
     kb_array_reserve(d->all_.dependencies, count, d->all_capacity_);
     d->known_[count] = name;

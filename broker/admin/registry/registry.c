@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "broker/admin/report/client_text.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/unpack.h"
 
 void *cli_registry_refuse(struct cli_registry *r, int code, const char *format, ...)
@@ -105,8 +106,7 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
     find.version = filter.version;
     find.has_id = filter.id != 0;
     find.id = filter.id;
-    find.has_limit = true;
-    find.limit = filter.limit;
+    KC_SET(&find, limit, filter.limit);
     find.has_skip = filter.skip > 0;
     find.skip = filter.skip;
     find.has_before_version = filter.before_version > 0;

@@ -28,12 +28,11 @@ const struct cli_schema_level *cli_registry_level_named(struct cli_registry *r, 
 
 static void override(json_t *config, const char *text)
 {
-    json_t *own = cli_registry_object(text);
+    json_auto_t *own = cli_registry_object(text);
     for (void *at = json_object_iter(own); at != NULL; at = json_object_iter_next(own, at)) {
         if (!json_is_null(json_object_iter_value(at)))
             (void)json_object_set(config, json_object_iter_key(at), json_object_iter_value(at));
     }
-    json_decref(own);
 }
 
 json_t *cli_registry_config(const Kvorum__RegistrySettings *s)
@@ -46,10 +45,8 @@ json_t *cli_registry_config(const Kvorum__RegistrySettings *s)
 
 const char *cli_registry_level(struct cli_registry *r, const Kvorum__RegistrySettings *s)
 {
-    json_t *config = cli_registry_config(s);
-    const char *name = kb_arena_printf(r->arena, "%s", cli_json_text(config, "compatibilityLevel"));
-    json_decref(config);
-    return name;
+    json_auto_t *config = cli_registry_config(s);
+    return kb_arena_printf(r->arena, "%s", cli_json_text(config, "compatibilityLevel"));
 }
 
 const char *cli_registry_mode(const Kvorum__RegistrySettings *s)

@@ -1,5 +1,7 @@
 #include "broker/admin/report/bucket.h"
 
+#include "proto/base/scoped.h"
+
 enum {
     LATE_UPLOAD_MS = 300000,
     BACKUP_GRACE_MS = 3600000, /* as in the alert KvorumBackupOverdue */
@@ -144,7 +146,7 @@ static void describe_restore(const Kvorum__StatusBackups__Restore *r, struct kb_
 void cli_bucket_print(const struct cli_cluster *c, FILE *out)
 {
     const struct totals sum = totals_of(c);
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     if (sum.name == NULL)
         return;
     describe_bucket(&sum, &text);
@@ -154,7 +156,6 @@ void cli_bucket_print(const struct cli_cluster *c, FILE *out)
         describe_restore(sum.backups->restore, &text);
     kb_buf_append_str(&text, "\n");
     (void)fwrite(text.data, 1, text.size, out);
-    kb_buf_release(&text);
 }
 
 static void warn_of_broker(const struct cli_node *n, json_t *list)

@@ -20,11 +20,10 @@ void cli_print_causes(const struct cli_args *args)
 {
     struct cli_cluster c = {.summary = true};
     if (cli_cluster_probe(args, &c) == CLI_OK) {
-        json_t *problems = cli_words_problems(&c);
+        json_auto_t *problems = cli_words_problems(&c);
         for (size_t i = 0; i < json_array_size(problems) && i < PROBLEMS_MAX; i++)
             cli_error("%s", json_string_value(json_array_get(problems, i)));
         print_bucket_failure(&c);
-        json_decref(problems);
     }
     cli_cluster_release(&c);
 }

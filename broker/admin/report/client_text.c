@@ -7,6 +7,7 @@
 #include "broker/admin/report/cluster.h"
 #include "broker/admin/report/floor.h"
 #include "broker/admin/util/progress.h"
+#include "proto/base/scoped.h"
 
 enum { REFRESH_TRIES_MAX = 3 };
 
@@ -69,25 +70,23 @@ const char *cli_unreachable_hint(const struct kb_buf *states)
 
 int cli_unreachable_fail(const struct cli_wire *wire)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     if (cli_wire_refusal(wire) != NULL)
         return cli_refusal_fail(cli_wire_refusal(wire));
     cli_wire_states(wire, &text);
     cli_error("cannot reach any node: %.*s. %s", (int)text.size, (const char *)text.data,
               cli_unreachable_hint(&text));
-    kb_buf_release(&text);
     return CLI_NO_NODE;
 }
 
 static int fail_any(struct cli_client *c, const char *what, int result)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     if (result != -ETIMEDOUT)
         return cli_unreachable_fail(c->wire);
     cli_wire_states(c->wire, &text);
     cli_error("%s: no response within %.3g s (%.*s)", what, (double)c->args->timeout_ms / 1000,
               (int)text.size, (const char *)text.data);
-    kb_buf_release(&text);
     return CLI_TIMEOUT;
 }
 
@@ -163,10 +162,9 @@ bool cli_tell_no_quorum(const struct cli_args *args)
     struct cli_cluster c = {0};
     bool told = cli_cluster_probe(args, &c) == CLI_OK && !c.changes;
     if (told) {
-        struct kb_buf text = {0};
+        KB_SCOPED_BUF text = {0};
         cli_words_no_quorum(&c, &text);
         cli_error("%.*s", (int)text.size, (const char *)text.data);
-        kb_buf_release(&text);
     }
     cli_cluster_release(&c);
     return told;
@@ -177,8 +175,7 @@ int cli_check_not_hidden(struct cli_client *c, const char *name)
     struct kw_metadata_request_topic topic = {.name = kw_str_of(name)};
     const struct kw_metadata_request request = {.topics = &topic, .topics_count = 1};
     struct cli_request call = {.api_key = KW_API_METADATA, .request = &request};
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     cli_client_renew(c);
     int r = cli_admin(c, &arena, "cannot find the topic", &call);
     const struct kw_metadata_response *got = call.response;
@@ -188,7 +185,6 @@ int cli_check_not_hidden(struct cli_client *c, const char *name)
                   name);
         r = CLI_UNAUTHORIZED;
     }
-    kb_arena_release(&arena);
     return r;
 }
 
@@ -339,9 +335,8 @@ int cli_refresh_for(struct cli_client *c, const char *what, const char *const *n
 int cli_with_client(const struct cli_args *args, cli_client_fn *run)
 {
     struct cli_client c;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = cli_client_init(&c, args);
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     if (r == CLI_OK)
         r = run(&c, &arena);
     if (r == CLI_OK && arena.failed) {
@@ -350,7 +345,6 @@ int cli_with_client(const struct cli_args *args, cli_client_fn *run)
                   CLI_ARENA_BYTES >> 20);
         r = CLI_FAILED;
     }
-    kb_arena_release(&arena);
     cli_client_release(&c);
     return r;
 }

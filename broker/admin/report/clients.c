@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "proto/base/scoped.h"
+
 enum {
     REQUEST_WEIGHT_BYTES = 1024, /* so that a flood of empty requests ranks too */
     WINDOW_MS_MIN = 1000,        /* a node that has just started must not inflate the rates */
@@ -254,7 +256,7 @@ static void weigh(struct entry e, size_t part, struct kb_buf *to)
 /* The row's distinct names of this part, the busiest first. */
 static json_t *names_json(const struct row *row, size_t part)
 {
-    struct kb_buf buffer = {0};
+    KB_SCOPED_BUF buffer = {0};
     json_t *names = json_array();
     for (size_t i = 0; i < row->count; i++)
         weigh(row->entries[i], part, &buffer);
@@ -273,7 +275,6 @@ static json_t *names_json(const struct row *row, size_t part)
     qsort(list, last + 1, sizeof(*list), heaviest_first);
     for (size_t i = 0; i <= last; i++)
         (void)json_array_append_new(names, cli_str_json(list[i].name));
-    kb_buf_release(&buffer);
     return names;
 }
 
@@ -310,18 +311,14 @@ static json_t *limit_json(struct rates peak)
 /* The operands of `quota set`, or null. The anonymous user alone would stand for everybody. */
 static json_t *quota_json(const struct row *row)
 {
-    json_t *user = operand_json(row, CLI_CLIENT_USER);
-    json_t *client = operand_json(row, CLI_CLIENT_ID);
-    json_t *limit = limit_json(row->peak);
+    json_auto_t *user = operand_json(row, CLI_CLIENT_USER);
+    json_auto_t *client = operand_json(row, CLI_CLIENT_ID);
+    json_auto_t *limit = limit_json(row->peak);
     bool is_specific = client != NULL ||
                        !kw_str_is(name_of(row->entries, CLI_CLIENT_USER), "ANONYMOUS");
-    json_t *operands = user != NULL && limit != NULL && is_specific
-                           ? json_pack("[O, O*, O]", user, client, limit)
-                           : json_null();
-    json_decref(user);
-    json_decref(client);
-    json_decref(limit);
-    return operands;
+    return user != NULL && limit != NULL && is_specific
+               ? json_pack("[O, O*, O]", user, client, limit)
+               : json_null();
 }
 
 static json_t *row_json(const struct row *row)
@@ -360,7 +357,7 @@ json_t *cli_clients_report(struct cli_client_nodes *nodes, const struct cli_clie
 {
     const Kvorum__ClientsRequest request = KVORUM__CLIENTS_REQUEST__INIT;
     unsigned by = q->by != 0 ? q->by : 1U << CLI_CLIENT_USER | 1U << CLI_CLIENT_ID;
-    struct kb_buf entries = {0};
+    KB_SCOPED_BUF entries = {0};
     size_t total = 0;
     cli_client_nodes_ask(nodes, &request, timeout_ms);
     json_t *warnings = cli_client_nodes_failures(nodes, CLI_CLIENTS_MISSING);
@@ -379,7 +376,6 @@ json_t *cli_clients_report(struct cli_client_nodes *nodes, const struct cli_clie
     }
     json_t *rows = rows_json((void *)entries.data, entries.size / sizeof(struct entry), q->limit,
                              &total);
-    kb_buf_release(&entries);
     return json_pack("{s:o, s:I, s:b, s:o}", "clients", rows, "total", (json_int_t)total,
                      "complete", json_array_size(warnings) == 0, "warnings", warnings);
 }

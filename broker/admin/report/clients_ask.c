@@ -106,11 +106,10 @@ json_t *cli_client_nodes_failures(const struct cli_client_nodes *nodes, const ch
 
 int cli_client_nodes_check(const struct cli_client_nodes *nodes, const char *consequence)
 {
-    json_t *list = cli_client_nodes_failures(nodes, consequence);
+    json_auto_t *list = cli_client_nodes_failures(nodes, consequence);
     size_t count = json_array_size(list);
     for (size_t i = 0; i < count; i++)
         cli_error("%s", json_string_value(json_array_get(list, i)));
-    json_decref(list);
     return count == 0 ? CLI_OK : nodes->denied ? CLI_UNAUTHORIZED : CLI_FAILED;
 }
 

@@ -11,6 +11,8 @@
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/util/local.h"
 #include "proto/base/address.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 
 enum {
     ARENA_BYTES = 512 << 20,
@@ -37,9 +39,9 @@ static void ask(struct cli_cluster *c, const char *host, uint16_t port, const ch
         return;
     Kvorum__StatusRequest q = KVORUM__STATUS_REQUEST__INIT;
     size_t order = c->calls_.count;
-    q.has_partitions = q.has_events = q.has_storage = true;
-    q.partitions = q.events = !c->local_ && !c->nodes_only;
-    q.storage = c->storage;
+    KC_SET(&q, partitions, !c->local_ && !c->nodes_only);
+    KC_SET(&q, events, q.partitions);
+    KC_SET(&q, storage, c->storage);
     q.has_summary = q.summary = c->summary;
     q.has_metrics = q.metrics = c->metrics;
     q.has_topic_metrics = q.topic_metrics = c->topic_metrics;
@@ -147,7 +149,7 @@ static int tell_foreign(const struct cli_args *args, const struct cli_cluster *c
 
 static int tell_unreachable(const struct cli_args *args, const struct cli_cluster *c)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     int code = tell_foreign(args, c);
     if (code != CLI_OK)
         return code;
@@ -158,7 +160,6 @@ static int tell_unreachable(const struct cli_args *args, const struct cli_cluste
     }
     cli_error("cannot reach any node: %.*s. %s", (int)text.size, (const char *)text.data,
               cli_unreachable_hint(&text));
-    kb_buf_release(&text);
     return CLI_NO_NODE;
 }
 
@@ -408,7 +409,7 @@ void cli_cluster_key(const struct cli_cluster *c, FILE *key)
                           cli_disk_is_almost_full(n->status), n->cordoned);
     }
     /* Under load, a mirror is caught up only now and then, so its state would change too often. */
-    json_t *warnings = json_array();
+    json_auto_t *warnings = json_array();
     for (size_t i = 0; i < c->nodes_count; i++) {
         cli_directories_report(c, &c->nodes[i], true, warnings);
         cli_directories_report(c, &c->nodes[i], false, warnings);
@@ -416,7 +417,6 @@ void cli_cluster_key(const struct cli_cluster *c, FILE *key)
     cli_mirrors_warn(c, warnings);
     cli_bucket_warn(c, warnings);
     (void)fprintf(key, "%zu\n", json_array_size(warnings));
-    json_decref(warnings);
 }
 
 int cli_cluster_render(const struct cli_args *args, FILE *key, cli_cluster_print_fn *json,

@@ -208,11 +208,9 @@ void cli_directories_report(const struct cli_cluster *c, const struct cli_node *
 
 bool cli_directories_have_problem(const struct cli_cluster *c, const struct cli_node *n)
 {
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     cli_directories_report(c, n, true, list);
-    bool found = json_array_size(list) > 0;
-    json_decref(list);
-    return found;
+    return json_array_size(list) > 0;
 }
 
 bool cli_directories_hide_replicas(const struct cli_cluster *c, const struct cli_node *n)

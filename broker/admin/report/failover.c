@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "broker/admin/report/causes.h"
+#include "proto/base/scoped.h"
 
 enum {
     /* A link that has worked again for longer than this was not part of the outage. */
@@ -173,7 +174,7 @@ static void add_step(struct kb_buf *b, const char *what, int64_t ms)
 
 char *cli_failover_text(const struct cli_failover *f)
 {
-    struct kb_buf b = {0};
+    KB_SCOPED_BUF b = {0};
     char at[32] = "?";
     struct tm tm;
     time_t seconds = (time_t)(f->wall_ms / 1000);
@@ -194,9 +195,7 @@ char *cli_failover_text(const struct cli_failover *f)
         kb_buf_printf(&b, " → %u leader%s moved", f->leaders_moved, CLI_PLURAL(f->leaders_moved));
     if (f->leaders_ms >= 0)
         kb_buf_printf(&b, " +%.2f s", (double)f->leaders_ms / 1000);
-    char *text = kb_strndup((const char *)b.data, b.size);
-    kb_buf_release(&b);
-    return text;
+    return kb_strndup((const char *)b.data, b.size);
 }
 
 json_t *cli_failover_json(const struct cli_failover *f)

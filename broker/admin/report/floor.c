@@ -1,5 +1,7 @@
 #include "broker/admin/report/floor.h"
 
+#include "proto/base/scoped.h"
+
 int32_t cli_finalized_level(const struct kw_api_versions_response *got)
 {
     for (int32_t i = 0; got != NULL && i < got->finalized_features_count; i++) {
@@ -31,10 +33,8 @@ int cli_floor_check_broker(struct cli_client *c)
 {
     if (!c->args->needs_floor)
         return CLI_OK;
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     const int32_t level = cli_finalized_level(cli_client_versions(c, &arena));
-    kb_arena_release(&arena);
     return check(c->args, level, false);
 }
 

@@ -176,7 +176,7 @@ static ProtobufCMessage *make_request(struct kb_arena *arena, const struct batch
     q->partitions = kb_arena_new_array(arena, int32_t, b->count);
     q->offsets = kb_arena_new_array(arena, int64_t, b->count);
     q->n_topic_indexes = q->n_partitions = q->n_offsets = b->count;
-    json_t *indexes = json_object();
+    json_auto_t *indexes = json_object();
     for (size_t i = 0; !arena->failed && i < b->count; i++) {
         const struct cli_group_row *row = b->lookups[i].items->row;
         const json_t *known = json_object_getn(indexes, row->topic.data, (size_t)row->topic.size);
@@ -191,7 +191,6 @@ static ProtobufCMessage *make_request(struct kb_arena *arena, const struct batch
         q->topics[q->n_topics++] = kb_arena_strndup(arena, row->topic.data,
                                                     (size_t)row->topic.size);
     }
-    json_decref(indexes);
     return arena->failed ? NULL : &q->base;
 }
 

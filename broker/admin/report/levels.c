@@ -1,5 +1,7 @@
 #include "broker/admin/report/levels.h"
 
+#include "proto/base/scoped.h"
+
 /* Grows from release to release. */
 static int64_t level_sum(const Kvorum__StatusResponse *s)
 {
@@ -82,8 +84,8 @@ static void append_nodes(const struct cli_cluster *c, const char *version, struc
 
 void cli_versions_print(const struct cli_cluster *c, FILE *out)
 {
-    struct kb_buf text = {0};
-    struct kb_buf safe = {0};
+    KB_SCOPED_BUF text = {0};
+    KB_SCOPED_BUF safe = {0};
     size_t versions = 0;
     for (size_t i = 0; i < c->nodes_count; i++) {
         const char *version = version_of(&c->nodes[i]);
@@ -101,8 +103,6 @@ void cli_versions_print(const struct cli_cluster *c, FILE *out)
         kw_escape_controls((struct kw_str){(const char *)text.data, (int32_t)text.size}, &safe);
         cli_print(out, "versions: %.*s\n", (int)safe.size, (const char *)safe.data);
     }
-    kb_buf_release(&text);
-    kb_buf_release(&safe);
 }
 
 /* The blocker, and every other responding node that lacks the level. */

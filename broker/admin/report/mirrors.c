@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "proto/cluster/field.h"
+
 enum { PATIENCE_MS = 5000 };
 
 bool cli_node_has_mirrors(const Kvorum__StatusResponse *s)
@@ -113,8 +115,7 @@ static void clear_promoted_lag(const Kvorum__MirrorStatus *m)
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
         bool is_promoted = t->state == CLI_COPY_WRITABLE && !t->failed_over;
         for (size_t k = 0; is_promoted && k < t->n_partitions; k++) {
-            t->partitions[k]->has_recorded_lag_records = true;
-            t->partitions[k]->recorded_lag_records = 0;
+            KC_SET(t->partitions[k], recorded_lag_records, 0);
         }
     }
 }
@@ -123,7 +124,7 @@ static void ask_brokers(const struct cli_cluster *c, struct cli_calls *calls)
 {
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
     Kvorum__MirrorRequest__Status status = KVORUM__MIRROR_REQUEST__STATUS__INIT;
-    status.has_partitions = status.partitions = true;
+    KC_SET(&status, partitions, true);
     status.topic = kc_str(c->topic);
     request.action_case = KVORUM__MIRROR_REQUEST__ACTION_STATUS;
     request.status = &status;

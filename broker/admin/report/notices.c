@@ -8,6 +8,7 @@
 #include "broker/admin/report/space.h"
 #include "broker/admin/report/weakness.h"
 #include "broker/tls/certificate.h"
+#include "proto/base/scoped.h"
 #include "proto/cluster/space.h"
 
 enum {
@@ -18,12 +19,11 @@ enum {
 
 void cli_sentence_add(json_t *list, struct kb_buf *text)
 {
-    struct kb_buf safe = {0};
+    KB_SCOPED_BUF safe = {0};
     kw_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &safe);
     if (safe.size > 0)
         (void)json_array_append_new(
             list, cli_str_json((struct kw_str){(const char *)safe.data, (int32_t)safe.size}));
-    kb_buf_release(&safe);
     kb_buf_release(text);
 }
 
@@ -313,7 +313,7 @@ static const char *cleanup_default(const Kvorum__StatusResponse *s, const char *
 
 static void warn_of_different_default(const struct cli_cluster *c, const char *key, json_t *list)
 {
-    struct kb_buf values = {0};
+    KB_SCOPED_BUF values = {0};
     struct kb_buf text = {0};
     const char *previous = NULL;
     bool differs = false;
@@ -333,7 +333,6 @@ static void warn_of_different_default(const struct cli_cluster *c, const char *k
             "broker leads. Set the same value on all. A shorter one then deletes records.",
             key, (const char *)values.data);
     cli_sentence_add(list, &text);
-    kb_buf_release(&values);
 }
 
 /* Both ends of every link warn of a failed login. One sentence among the problems is enough. */
@@ -387,7 +386,7 @@ static bool takes_clients(const Kvorum__StatusBroker *b)
 static void warn_of_missing_listener(const Kvorum__StatusResponse *s, const char *name,
                                      json_t *list)
 {
-    struct kb_buf ids = {0};
+    KB_SCOPED_BUF ids = {0};
     struct kb_buf text = {0};
     size_t count = 0;
     for (size_t i = 0; i < s->n_brokers; i++) {
@@ -401,12 +400,11 @@ static void warn_of_missing_listener(const Kvorum__StatusResponse *s, const char
                       "advertised.listeners on every broker.",
                       name, CLI_PLURAL(count), (int)ids.size, (const char *)ids.data);
     cli_sentence_add(list, &text);
-    kb_buf_release(&ids);
 }
 
 static void warn_of_missing_listeners(const Kvorum__StatusResponse *s, json_t *list)
 {
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     for (size_t i = 0; i < s->n_brokers; i++) {
         for (size_t k = 0; takes_clients(s->brokers[i]) && k < s->brokers[i]->n_endpoints; k++) {
             const char *name = s->brokers[i]->endpoints[k]->listener;
@@ -415,7 +413,6 @@ static void warn_of_missing_listeners(const Kvorum__StatusResponse *s, json_t *l
                 warn_of_missing_listener(s, name, list);
         }
     }
-    json_decref(seen);
 }
 
 json_t *cli_cluster_warnings(const struct cli_cluster *c)

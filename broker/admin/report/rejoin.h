@@ -1,8 +1,6 @@
 #ifndef CLI_REJOIN_H
 #define CLI_REJOIN_H
 
-#include <stdbool.h>
-
 #include "proto/cluster/recovery_step.h"
 #include "proto/cluster/status.pb-c.h"
 

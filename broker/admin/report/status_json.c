@@ -73,12 +73,12 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
             (void)json_object_set_new(o, "seen_age_ms", json_integer(n->seen_age_ms));
         return o;
     }
-    json_t *more = json_pack("{s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:s?, s:s?}", "term",
-                             (json_int_t)s->term, "commit_index", (json_int_t)s->commit_index,
-                             "applied_index", (json_int_t)s->applied_index, "last_index",
-                             (json_int_t)s->last_index, "leader_id", s->leader_id, "uptime_ms",
-                             (json_int_t)s->uptime_ms, "disk_bytes", (json_int_t)s->disk_bytes,
-                             "version", s->version, "directory_id", s->directory_id);
+    json_auto_t *more = json_pack("{s:I, s:I, s:I, s:I, s:i, s:I, s:I, s:s?, s:s?}", "term",
+                                  (json_int_t)s->term, "commit_index", (json_int_t)s->commit_index,
+                                  "applied_index", (json_int_t)s->applied_index, "last_index",
+                                  (json_int_t)s->last_index, "leader_id", s->leader_id, "uptime_ms",
+                                  (json_int_t)s->uptime_ms, "disk_bytes", (json_int_t)s->disk_bytes,
+                                  "version", s->version, "directory_id", s->directory_id);
     json_t *counters = json_object();
     for (size_t i = 0; i < s->n_counters; i++)
         (void)json_object_set_new(counters, s->counters[i]->name,
@@ -88,7 +88,6 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
     (void)json_object_set_new(more, "storage", storage_json(s));
     (void)json_object_set_new(more, "threads", threads_json(s));
     (void)json_object_update(o, more);
-    json_decref(more);
     return o;
 }
 

@@ -2,7 +2,6 @@
 #define CLI_FIELDS_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* Conditions on the fields of a JSON value, as deploy/docs/search.md describes them:
  *

@@ -1,7 +1,6 @@
 #ifndef CLI_ARGS_H
 #define CLI_ARGS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

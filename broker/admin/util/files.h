@@ -3,8 +3,6 @@
 
 /* Small text files and passwords. Problems are printed, without the contents. */
 
-#include <stdbool.h>
-
 #include "proto/base/properties.h"
 
 /* A file of up to 1 MiB without its byte order mark, as a new string, or NULL. "-" is stdin. */

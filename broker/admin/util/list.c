@@ -5,6 +5,7 @@
 
 #include "broker/admin/util/util.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 /* Titles are in upper case, so they cannot collide with the keys of a report, and nor can this. */
 #define COLOR_KEY "#color"
@@ -102,7 +103,7 @@ void cli_rows_print(const struct cli_args *args, json_t *rows, const struct cli_
 {
     const struct cli_column *shown[COLUMNS_MAX];
     const char *titles[COLUMNS_MAX + 1] = {NULL};
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     size_t count = 0;
     for (; columns->title != NULL; columns++) {
         if (columns->hidden)
@@ -123,7 +124,6 @@ void cli_rows_print(const struct cli_args *args, json_t *rows, const struct cli_
         cli_table_color(args, table, (enum cli_color)cli_json_number(row, COLOR_KEY));
     }
     cli_table_print(table);
-    kb_buf_release(&text);
     json_decref(rows);
 }
 

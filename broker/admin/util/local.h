@@ -2,7 +2,6 @@
 #define CLI_LOCAL_H
 
 #include <jansson.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

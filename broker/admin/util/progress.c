@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "broker/admin/util/util.h"
+#include "proto/base/scoped.h"
 
 enum { BAR_CELLS = 12, LINE_EVERY_MS = 5000, POLL_MS = 200 };
 
@@ -22,11 +23,10 @@ void cli_progress_draw(struct cli_progress *p, const struct kb_buf *text)
 {
     size_t width = terminal_width();
     if (width > 0) {
-        struct kb_buf line = {0};
+        KB_SCOPED_BUF line = {0};
         kw_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &line);
         (void)fprintf(stderr, "\r%.*s\033[K", (int)(line.size < width ? line.size : width - 1),
                       (const char *)line.data);
-        kb_buf_release(&line);
         p->is_open = true;
     } else if (cli_now_ms() - p->drawn_ms >= LINE_EVERY_MS) {
         cli_print(stderr, "%.*s\n", (int)text->size, (const char *)text->data);
@@ -51,7 +51,7 @@ void cli_progress_bar(int64_t percent, struct kb_buf *ret)
 
 int cli_progress_await(struct cli_progress *p, struct cli_wait w)
 {
-    struct kb_buf line = {0};
+    KB_SCOPED_BUF line = {0};
     int r = CLI_WAITING;
     int given_up = CLI_OK;
     while (given_up == CLI_OK) {
@@ -71,6 +71,5 @@ int cli_progress_await(struct cli_progress *p, struct cli_wait w)
         cli_error("%s%.*s", w.prefix, (int)line.size, (const char *)line.data);
         cli_error("%s", w.farewell);
     }
-    kb_buf_release(&line);
     return r == CLI_WAITING ? given_up : r;
 }

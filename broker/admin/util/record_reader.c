@@ -3,6 +3,7 @@
 #include <stdarg.h>
 
 #include "proto/base/base64.h"
+#include "proto/base/scoped.h"
 
 enum { HEADER_MEMBERS = 4 }; /* the first ones */
 static const char *const members[] = {"key",
@@ -61,11 +62,10 @@ static bool read_bytes(struct cli_record_reader *r, json_t *o, const char *name,
     *ret = kw_bytes_of(json_string_value(text), json_string_length(text));
     if (!is_coded)
         return true;
-    struct kb_buf bytes = {0};
+    KB_SCOPED_BUF bytes = {0};
     bool valid = kb_base64_decode(KB_BASE64, kw_bytes_view(*ret), &bytes) &&
                  json_string_setn_nocheck(text, bytes.size > 0 ? (const char *)bytes.data : "",
                                           bytes.size) == 0;
-    kb_buf_release(&bytes);
     *ret = kw_bytes_of(json_string_value(text), json_string_length(text));
     return valid || refuse(r, "\"%s\" is not base64", coded_name);
 }

@@ -1,7 +1,6 @@
 #ifndef CLI_SECRET_H
 #define CLI_SECRET_H
 
-#include <stdbool.h>
 #include <string.h>
 
 /* Whether a config's value is a password or PEM text, which must not be printed. */

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/admin/util/util.h"
+#include "proto/base/scoped.h"
 
 enum { NAME_WIDTH = 34 };
 
@@ -16,7 +17,7 @@ int cli_partition_compare(struct kw_str topic_a, int32_t index_a, struct kw_str 
 __attribute__((format(printf, 3, 0))) static void print_line(FILE *out, const char *prefix,
                                                              const char *format, va_list list)
 {
-    struct kb_buf line = {0};
+    KB_SCOPED_BUF line = {0};
     char *text = NULL;
     if (vasprintf(&text, format, list) < 0)
         abort();
@@ -24,7 +25,6 @@ __attribute__((format(printf, 3, 0))) static void print_line(FILE *out, const ch
     kw_escape_controls(kw_str_of(text), &line);
     kb_buf_append_str(&line, "\n");
     (void)fwrite(line.data, 1, line.size, out);
-    kb_buf_release(&line);
     free(text);
 }
 
@@ -92,12 +92,11 @@ void cli_help_row(FILE *out, bool markdown, const char *name, const char *doc)
 
 void cli_print(FILE *out, const char *format, ...)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     va_list list;
     va_start(list, format);
     kw_escape_arguments(&text, format, list);
     va_end(list);
     if (text.size > 0)
         (void)fwrite(text.data, 1, text.size, out);
-    kb_buf_release(&text);
 }

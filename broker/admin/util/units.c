@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 #include <fnmatch.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <strings.h>
 
@@ -122,8 +123,7 @@ static bool take_digits(const char **at, int64_t *number)
 {
     const char *first = *at;
     for (; isdigit((unsigned char)**at); ++*at) {
-        if (__builtin_mul_overflow(*number, 10, number) ||
-            __builtin_add_overflow(*number, **at - '0', number))
+        if (ckd_mul(number, *number, 10) || ckd_add(number, *number, **at - '0'))
             return false;
     }
     return *at > first;
@@ -152,7 +152,7 @@ static bool parse_amount(const struct measure *m, const char *text, int64_t *ret
     memcpy(name, text, size);
     name[size] = '\0';
     int64_t unit = m->unit(name);
-    if (unit == 0 || __builtin_mul_overflow(amount, unit, &amount))
+    if (unit == 0 || ckd_mul(&amount, amount, unit))
         return false;
     if (amount % divisor != 0 && (m->unit != cli_size_unit || amount < divisor))
         return false;

@@ -180,14 +180,12 @@ static int confirm(const struct apply_run *run)
         return r;
     apply_plan_init(&now.plan, run->plan.wanted);
     r = make_plan(&now);
-    json_t *shown = plan_json(args, &run->plan);
-    json_t *current = plan_json(args, &now.plan);
+    json_auto_t *shown = plan_json(args, &run->plan);
+    json_auto_t *current = plan_json(args, &now.plan);
     if (r == CLI_OK && !json_equal(shown, current)) {
         cli_error("the cluster has changed since the plan was shown. Run the command again");
         r = CLI_FAILED;
     }
-    json_decref(shown);
-    json_decref(current);
     apply_plan_release(&now.plan);
     return r;
 }

@@ -169,7 +169,7 @@ static bool take_member(struct parser *p, unsigned depth, json_t *seen, struct a
 /* NOLINTNEXTLINE(misc-no-recursion): up to DEPTH_MAX */
 static bool take_children(struct parser *p, unsigned depth, struct apply_node *n)
 {
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     struct apply_node **tail = &n->first;
     const struct apply_node *merged = NULL;
     bool ok = advance(p);
@@ -186,7 +186,6 @@ static bool take_children(struct parser *p, unsigned depth, struct apply_node *n
         }
     }
     ok = ok && (merged == NULL || merge(p, merged, seen, n));
-    json_decref(seen);
     return ok;
 }
 

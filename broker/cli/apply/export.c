@@ -3,6 +3,7 @@
 #include "broker/cli/apply/file.h"
 #include "broker/cli/apply/private.h"
 #include "broker/cli/cmd/access/acl_requests.h"
+#include "proto/base/scoped.h"
 
 /* 0 after an error. */
 static unsigned kinds_of(const struct cli_args *args)
@@ -25,7 +26,7 @@ static unsigned kinds_of(const struct cli_args *args)
 
 static int print(const struct cli_args *args, json_t *root)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     bool ok = apply_document_print(root, &text);
     if (!ok)
         cli_error("cannot export: a name or value is not UTF-8");
@@ -37,7 +38,6 @@ static int print(const struct cli_args *args, json_t *root)
         cli_error("cannot write the whole file. Do not apply it");
         ok = false;
     }
-    kb_buf_release(&text);
     json_decref(root);
     return ok ? CLI_OK : CLI_FAILED;
 }

@@ -6,6 +6,7 @@
 #include "broker/cli/cmd/local_retention.h"
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/report/trash.h"
+#include "proto/cluster/field.h"
 
 static const char FAILURE[] = "cannot check your rights";
 
@@ -55,7 +56,7 @@ static int check_mirrors(struct apply_run *run)
             r = cli_kafka_fail("cannot find out which topics are copies of a mirror",
                                KW_REQUEST_TIMED_OUT, kw_str_null());
     }
-    json_t *mirrored = cli_mirrored_topics_json(&cluster);
+    json_auto_t *mirrored = cli_mirrored_topics_json(&cluster);
     cli_cluster_release(&cluster);
     for (size_t i = 0; i < list->count; i++) {
         const json_t *mirror = json_object_get(mirrored, list->items[i].item->name);
@@ -65,7 +66,6 @@ static int check_mirrors(struct apply_run *run)
                   apply_where(run, &list->items[i]), cli_json_text(mirror, "name"));
         r = CLI_FAILED;
     }
-    json_decref(mirrored);
     return r;
 }
 
@@ -142,9 +142,8 @@ static const Kvorum__AclCheckResponse *ask_about_caller(struct apply_run *run)
 {
     Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
     struct cli_request call = {.message = &request.base};
-    request.has_operation = request.has_resource_type = true;
-    request.operation = KW_ACL_ALTER;
-    request.resource_type = KW_ACL_CLUSTER;
+    KC_SET(&request, operation, KW_ACL_ALTER);
+    KC_SET(&request, resource_type, KW_ACL_CLUSTER);
     request.resource_name = kc_str(KW_ACL_CLUSTER_NAME.data);
     (void)cli_client_ask(run->client, run->arena, &call);
     const Kvorum__AclCheckResponse *got = call.response;
@@ -206,12 +205,10 @@ static int check_acls(struct apply_run *run, bool is_kvorum)
 {
     enum cli_acl_openness openness = cli_acls_openness(run->client, run->arena);
     if (openness == CLI_ACLS_OPEN || openness == CLI_ACLS_HIDDEN) {
-        json_t *before = patterns_of(&run->plan, false);
-        json_t *after = patterns_of(&run->plan, true);
+        json_auto_t *before = patterns_of(&run->plan, false);
+        json_auto_t *after = patterns_of(&run->plan, true);
         warn_of_difference(after, before, "gets its first ACL, which can lock other clients out");
         warn_of_difference(before, after, "loses its last ACL, which can open it to everyone");
-        json_decref(before);
-        json_decref(after);
     }
     return check_lockout(run, is_kvorum, openness);
 }

@@ -4,6 +4,7 @@
 #include "broker/cli/cmd/access/quota.h"
 #include "broker/cli/cmd/configs.h"
 #include "broker/cli/cmd/moving.h"
+#include "proto/base/scoped.h"
 
 enum { SOURCE_TOPIC = 1 };
 
@@ -259,8 +260,7 @@ static bool needs_acls(struct cli_client *c, struct kb_arena *arena, unsigned ki
 int apply_load(struct cli_client *c, unsigned kinds, const struct apply_state *named,
                struct apply_state *s)
 {
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = apply_catch_up(c, &arena, CLI_ANY_NODE);
     if (r == CLI_OK && (kinds & 1U << APPLY_TOPICS) != 0)
         r = load_topics(c, &arena, named, s);
@@ -271,6 +271,5 @@ int apply_load(struct cli_client *c, unsigned kinds, const struct apply_state *n
     if (r == CLI_OK && needs_acls(c, &arena, kinds))
         r = load_acls(c, &arena, s);
     apply_state_sort(s);
-    kb_arena_release(&arena);
     return r;
 }

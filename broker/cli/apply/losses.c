@@ -5,6 +5,7 @@
 #include "broker/cli/cmd/cleanup_change.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/admin/report/trash.h"
+#include "proto/base/scoped.h"
 
 static const char RELEASE[] = "waiting records are released early";
 
@@ -69,9 +70,8 @@ static int ask_broker(struct apply_run *run, int32_t node_id,
     static const char failure[] = "cannot find out whether the changes delete records";
     struct cli_request call = {
         .node_id = node_id, .api_key = KW_API_DESCRIBE_CONFIGS, .request = request};
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int32_t described = 0;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     int r = apply_catch_up(run->client, &arena, node_id);
     if (r == CLI_OK && cli_client_call(run->client, &arena, &call, 1) < 0)
         r = cli_client_fail(run->client, failure, &call);
@@ -85,7 +85,6 @@ static int ask_broker(struct apply_run *run, int32_t node_id,
         if (loss != NULL && (c->loss == NULL || c->loss == RELEASE))
             c->loss = loss;
     }
-    kb_arena_release(&arena);
     if (r == CLI_OK && described != request->resources_count)
         return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
     return r;

@@ -84,12 +84,9 @@ static bool same_value(struct kb_arena *arena, const char *a, const char *b)
 {
     if (strcmp(a, b) == 0)
         return true;
-    json_t *x = words_of(arena, a);
-    json_t *y = words_of(arena, b);
-    bool same = json_equal(x, y);
-    json_decref(x);
-    json_decref(y);
-    return same;
+    json_auto_t *x = words_of(arena, a);
+    json_auto_t *y = words_of(arena, b);
+    return json_equal(x, y);
 }
 
 /* A value that the broker hides is left alone. */
@@ -214,7 +211,7 @@ static void compare_extra_acl(struct apply_plan *p, const struct apply_item *ite
 static void find_collisions(struct apply_plan *p)
 {
     const struct apply_changes *created = &p->steps[APPLY_CREATE_TOPIC];
-    json_t *seen = json_object();
+    json_auto_t *seen = json_object();
     for (size_t i = 0; i < created->count; i++) {
         const struct apply_change c = {.item = created->items[i].item};
         char *key = kb_strdup(c.item->name);
@@ -227,7 +224,6 @@ static void find_collisions(struct apply_plan *p)
         (void)json_object_set_new(seen, key, json_string(c.item->name));
         (void)kb_free(key);
     }
-    json_decref(seen);
 }
 
 void apply_plan_compare(struct apply_plan *p)

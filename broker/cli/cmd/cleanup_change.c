@@ -1,5 +1,6 @@
 #include "broker/cli/cmd/cleanup_change.h"
 
+#include <stdckdint.h>
 #include <stdlib.h>
 
 #include "broker/cli/cmd/topic.h"
@@ -127,7 +128,7 @@ static int64_t limit_of(struct value v)
     char *text = kb_asprintf("%.*s", CLI_STR(v.text));
     int64_t limit = strtoll(text, NULL, 10);
     (void)kb_free(text);
-    return limit < 0 || __builtin_mul_overflow(limit, v.unit, &limit) ? INT64_MAX : limit;
+    return limit < 0 || ckd_mul(&limit, limit, v.unit) ? INT64_MAX : limit;
 }
 
 static bool has_word(struct value v, const char *word)
@@ -154,7 +155,7 @@ static struct cleanup cleanup_after(const struct cli_config_change *change,
     if (has_word(policy, "delete")) {
         c.ms = limit_of(value_after(change, topic, RETENTION_MS));
         /* Retention counts from the time at which a delayed record is due. */
-        if (__builtin_add_overflow(c.ms, delay_ms, &c.ms))
+        if (ckd_add(&c.ms, c.ms, delay_ms))
             c.ms = INT64_MAX;
         c.bytes = limit_of(value_after(change, topic, RETENTION_BYTES));
     }

@@ -58,15 +58,14 @@ static void suggest(const json_t *keys, const char *name)
 
 json_t *cli_config_builtin_default(const char *name)
 {
-    json_t *keys = cli_local_keys();
+    json_auto_t *keys = cli_local_keys();
     json_t *value = json_incref(json_object_get(find(keys, name), "default"));
-    json_decref(keys);
     return value != NULL ? value : json_null();
 }
 
 int cli_config_explain_builtin(const struct cli_args *args, const char *name)
 {
-    json_t *keys = cli_local_keys();
+    json_auto_t *keys = cli_local_keys();
     json_t *key = find(keys, name);
     int result = key != NULL ? CLI_OK : CLI_NOT_FOUND;
     if (key == NULL)
@@ -75,6 +74,5 @@ int cli_config_explain_builtin(const struct cli_args *args, const char *name)
         cli_json_print(args, json_incref(key));
     else
         print_text(args->out, key);
-    json_decref(keys);
     return result;
 }

@@ -14,6 +14,7 @@
 #include "broker/admin/util/secret.h"
 #include "broker/admin/util/units.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 enum { OPERATION_SET = 0, OPERATION_DELETE = 1 };
 enum { SOURCE_TOPIC = 1, SOURCE_DEFAULT = 5 };
@@ -242,9 +243,8 @@ static bool tell_unknown(struct cli_client *c, const char *what, const char *top
     const struct kw_describe_configs_response_result *all = NULL;
     struct cli_config_resource r = {
         .type = CLI_CONFIG_TOPIC, .name = topic, .node_id = CLI_ANY_NODE};
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     bool told = false;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     if (cli_configs_with_unset(c, &arena, &r, false, &all) == CLI_OK) {
         for (size_t i = 0; i < count && !told; i++) {
             char key[128];
@@ -256,7 +256,6 @@ static bool tell_unknown(struct cli_client *c, const char *what, const char *top
                           KW_COMMAND("kvorum config get topic %s", topic));
         }
     }
-    kb_arena_release(&arena);
     return told;
 }
 
@@ -469,7 +468,7 @@ int cli_config_get(struct cli_client *c, struct kb_arena *arena)
 static void print_change(const struct cli_args *args, const struct cli_config_change *edit,
                          const char *verb, json_t *deletions)
 {
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     for (size_t i = 0; i < edit->count; i++) {
         const char *entry = edit->entries[i];
         char *key = kb_strndup(entry, strcspn(entry, "="));
@@ -486,7 +485,6 @@ static void print_change(const struct cli_args *args, const struct cli_config_ch
                                        "deletions", deletions));
     else if (args->dry_run)
         cli_deletions_print(deletions, args->out);
-    json_decref(list);
 }
 
 static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
@@ -499,17 +497,16 @@ static int plan_and_ask(struct cli_client *c, struct kb_arena *arena,
     int r = cli_configs_validate(c, arena, &edit->target, edit->entries, edit->count);
     if (r != CLI_OK)
         return r;
-    json_t *topics = edit->target.type == CLI_CONFIG_TOPIC ? json_pack("{s:n}", edit->target.name)
-                                                           : NULL;
-    json_t *deletions = cli_deletions_plan(c, arena, edit, topics);
+    json_auto_t *topics = edit->target.type == CLI_CONFIG_TOPIC
+                              ? json_pack("{s:n}", edit->target.name)
+                              : NULL;
+    json_auto_t *deletions = cli_deletions_plan(c, arena, edit, topics);
     if (args->dry_run) {
         print_change(args, edit, verb, deletions);
     } else if (json_array_size(deletions) > 0) {
         cli_deletions_print(deletions, stderr);
         r = cli_confirm(args, CLI_DELETIONS_WARNING);
     }
-    json_decref(deletions);
-    json_decref(topics);
     cli_client_renew(c);
     return r;
 }

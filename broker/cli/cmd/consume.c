@@ -409,12 +409,11 @@ static int take_search(struct consume *c)
 
 static void end_search(struct consume *c)
 {
-    json_t *undecoded = c->filter != NULL ? cli_filter_undecoded_json(c->filter) : NULL;
+    json_auto_t *undecoded = c->filter != NULL ? cli_filter_undecoded_json(c->filter) : NULL;
     long long count = cli_json_number(undecoded, "count");
     if (count > 0 && !c->args->quiet)
         cli_error("warning: %lld record%s could not be decoded, and may match too: %s", count,
                   CLI_PLURAL(count), cli_json_text(undecoded, "error"));
-    json_decref(undecoded);
     c->filter = cli_filter_free(c->filter);
     c->decoder = cli_decoder_free(c->decoder);
 }

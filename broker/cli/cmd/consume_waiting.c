@@ -3,6 +3,7 @@
 
 #include "broker/cli/cmd/records.h"
 #include "broker/admin/report/client_text.h"
+#include "proto/base/scoped.h"
 
 /* The records are already printed, so a slow broker only costs the notice. */
 enum { TIMEOUT_MS = 3000, MAX_TIMESTAMP = -3 };
@@ -87,7 +88,7 @@ static void report_ends(struct cli_client *c, struct kb_arena *arena, const stru
 static void report_topic(struct cli_client *c, struct kw_str name, const char *partitions)
 {
     const struct kw_metadata_response_topic *t = cli_client_topic(c, name);
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     size_t count = 0;
     if (t == NULL || t->partitions_count <= 0)
         return;
@@ -99,10 +100,8 @@ static void report_topic(struct cli_client *c, struct kw_str name, const char *p
             ends[count++] =
                 (struct cli_offset){.topic = name, .partition = i, .timestamp = CLI_LATEST};
     }
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_offsets_fetch(c, &arena, ends, count, false);
     report_ends(c, &arena, ends, count);
-    kb_arena_release(&arena);
     (void)kb_free(ends);
     (void)kb_free(s.chosen);
 }

@@ -6,6 +6,7 @@
 #include "broker/cli/cmd/freed_space.h"
 #include "broker/cli/cmd/topic.h"
 #include "broker/admin/report/cluster.h"
+#include "proto/base/scoped.h"
 
 enum { EARLIEST_LOCAL = -4, TOPICS_PER_REQUEST = 500 };
 
@@ -52,8 +53,7 @@ static bool describe_on(const struct survey *s, int32_t node_id, struct topic *t
     struct kw_describe_configs_request request;
     struct cli_request r = {
         .node_id = node_id, .api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     cli_cleanup_keys(keys);
     kw_describe_configs_request_init(&request);
     request.include_synonyms = true;
@@ -77,7 +77,6 @@ static bool describe_on(const struct survey *s, int32_t node_id, struct topic *t
         }
     }
     (void)kb_free(request.resources);
-    kb_arena_release(&arena);
     return r.result == 0;
 }
 
@@ -282,7 +281,7 @@ static void describe_causes(const struct cli_cleanup_change *c, struct kb_buf *t
 
 static json_t *topic_json(const struct topic *t)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     bool known = t->described && t->unknown_partitions == 0;
     bool estimated = t->cleanup.retention_bytes >= 0 && !t->cleanup.compacts;
     kw_escape_controls(t->metadata->name, &text);
@@ -312,7 +311,6 @@ static json_t *topic_json(const struct topic *t)
                   known ? json_integer((json_int_t)t->deleted) : json_null(), "text",
                   cli_str_json((struct kw_str){(const char *)text.data, (int32_t)text.size}));
     cli_freed_json(&freed, o);
-    kb_buf_release(&text);
     return o;
 }
 

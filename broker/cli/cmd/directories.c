@@ -11,6 +11,8 @@
 #include "broker/admin/report/client_text.h"
 #include "broker/admin/report/directories.h"
 #include "broker/cli/scale/scale.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/directory.pb-c.h"
 
 #define REPLACE_FILE "kvorum.replace"
@@ -65,10 +67,9 @@ static void print_list(const struct cli_args *args, const struct cli_cluster *c,
                                                 {NULL}};
     json_t *all = json_array();
     for (const struct cli_node *n = c->nodes; n < c->nodes + c->nodes_count; n++) {
-        json_t *own = cli_directories_json(c, n);
+        json_auto_t *own = cli_directories_json(c, n);
         for (size_t i = 0; i < json_array_size(own) && (only == NULL || only == n); i++)
             add_row(args, all, n, json_array_get(own, i));
-        json_decref(own);
     }
     cli_list_print(args, "directories", columns, all);
 }
@@ -143,7 +144,7 @@ static int submit(struct removal *r)
 static int confirm(const struct removal *r)
 {
     const Kvorum__DirectoryResult *plan = r->result;
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     kb_buf_printf(
         &text, "This gives up %s of node %d, and copies %u replica%s to its other directories.",
         r->request.directory, r->request.node_id, plan->replicas, plan->replicas == 1 ? "" : "s");
@@ -155,7 +156,6 @@ static int confirm(const struct removal *r)
         code = cli_confirm(r->args, "%s", (const char *)text.data);
     else if (!r->args->json)
         cli_say(r->args, "%s", (const char *)text.data);
-    kb_buf_release(&text);
     return code;
 }
 
@@ -184,10 +184,10 @@ int cli_dir_remove(const struct cli_args *args)
     kb_arena_init(&r.arena, CLI_ARENA_BYTES);
     int code = gather(args, &r.cluster, &n);
     if (code == CLI_OK && n != NULL) {
-        r.request.has_node_id = r.request.has_force = r.request.has_dry_run = r.request.dry_run = 1;
-        r.request.node_id = n->id;
+        KC_SET(&r.request, dry_run, true);
+        KC_SET(&r.request, node_id, n->id);
         r.request.directory = kc_str(args->operands[1]);
-        r.request.force = args->force;
+        KC_SET(&r.request, force, args->force);
         code = submit(&r);
     }
     const Kvorum__DirectoryResult *plan = r.result;

@@ -2,6 +2,7 @@
  * view of the cluster recorded them. */
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/report/events.h"
+#include "proto/base/scoped.h"
 
 enum {
     POLL_MS = 250,
@@ -37,14 +38,12 @@ static void print_header(const struct cli_args *args)
 static void print_row(void *arg, const Kvorum__StatusEvent *e, int32_t seen_by)
 {
     const struct cli_args *args = arg;
-    struct kb_buf raw = {0};
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF raw = {0};
+    KB_SCOPED_BUF text = {0};
     describe(e, &raw);
     kw_escape_controls((struct kw_str){(const char *)raw.data, (int32_t)raw.size}, &text);
     cli_print(args->out, "%s  %7d  %.*s\n", CLI_TIME_TEXT(e->wall_ms), seen_by, (int)text.size,
               (const char *)text.data);
-    kb_buf_release(&raw);
-    kb_buf_release(&text);
 }
 
 /* Print the events with a sequence number in (after, last], one per line. */
@@ -90,7 +89,7 @@ static void print_new(const struct cli_args *args, const struct cli_cluster *c, 
 static int follow(const struct cli_args *args)
 {
     struct cli_args inner = *args;
-    json_t *cursors = json_object();
+    json_auto_t *cursors = json_object();
     int r = CLI_OK;
     inner.json_lines = true;
     print_header(args);
@@ -108,7 +107,6 @@ static int follow(const struct cli_args *args)
         else if (!cli_pause(POLL_MS))
             r = CLI_INTERRUPTED;
     }
-    json_decref(cursors);
     return r;
 }
 

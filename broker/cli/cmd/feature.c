@@ -117,7 +117,7 @@ static int finalize(struct cli_client *c, struct kb_arena *arena,
 static void print_finalized(const struct cli_args *args,
                             const struct kw_update_features_request *rq)
 {
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     for (int32_t i = 0; i < rq->feature_updates_count; i++) {
         const struct kw_update_features_request_update *u = &rq->feature_updates[i];
         cli_row_add(list, "{s:o, s:i}", "name", cli_str_json(u->feature),
@@ -131,7 +131,6 @@ static void print_finalized(const struct cli_args *args,
     else if (rq->feature_updates_count == 0)
         (void)fprintf(args->out,
                       "all features are at the newest level that the running broker supports\n");
-    json_decref(list);
 }
 
 int cli_feature_upgrade(struct cli_client *c, struct kb_arena *arena)

@@ -5,6 +5,7 @@
 #include "broker/cli/cmd/status.h"
 #include "broker/admin/report/cluster.h"
 #include "broker/admin/util/local.h"
+#include "proto/cluster/field.h"
 
 enum { WAIT_MS = 250 };
 
@@ -47,7 +48,7 @@ static bool passes_locally(const struct cli_args *args, const Kvorum__StatusResp
 static int health_local(const struct cli_args *args, const Kvorum__StatusResponse *s)
 {
     bool healthy = passes_locally(args, s);
-    json_t *why = json_array();
+    json_auto_t *why = json_array();
     cli_node_problems(s, why);
     if (!healthy && is_running(s))
         (void)json_array_append_new(why,
@@ -61,7 +62,6 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
         for (size_t i = 0; i < json_array_size(why); i++)
             cli_print(args->out, "  %s\n", json_string_value(json_array_get(why, i)));
     }
-    json_decref(why);
     return healthy ? CLI_OK : CLI_UNHEALTHY;
 }
 
@@ -76,8 +76,8 @@ static bool has_sentence(const json_t *list, const json_t *sentence)
 
 static int health_cluster(const struct cli_args *args, const struct cli_cluster *c)
 {
-    json_t *why = reasons(c);
-    json_t *warnings = cli_cluster_warnings(c);
+    json_auto_t *why = reasons(c);
+    json_auto_t *warnings = cli_cluster_warnings(c);
     if (args->json && !args->quiet) {
         json_t *o = cli_cluster_json(c);
         (void)json_object_set_new(o, "healthy", json_boolean(cli_cluster_passes(c)));
@@ -100,8 +100,6 @@ static int health_cluster(const struct cli_args *args, const struct cli_cluster 
                 cli_error("warning: %s", json_string_value(json_array_get(warnings, i)));
         }
     }
-    json_decref(warnings);
-    json_decref(why);
     return cli_cluster_passes(c) ? CLI_OK : CLI_UNHEALTHY;
 }
 
@@ -116,8 +114,7 @@ static int check(const struct cli_args *args, const struct cli_args *if_not, FIL
     if (args->local)
         probed.state = kc_str(cli_local_probe(args->bootstrap, &probed.node_id, &in_sync));
     if (probed.state != NULL) {
-        probed.has_replicas_catching_up = true;
-        probed.replicas_catching_up = !in_sync;
+        KC_SET(&probed, replicas_catching_up, !in_sync);
         (void)fprintf(key, "%s %d", probed.state, args->cluster.in_sync && in_sync);
         return health_local(passes_locally(args, &probed) ? args : if_not, &probed);
     }

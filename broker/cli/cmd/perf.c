@@ -11,6 +11,7 @@
 #include "broker/admin/report/meter.h"
 #include "broker/admin/report/produce_words.h"
 #include "proto/base/prng.h"
+#include "proto/base/scoped.h"
 
 enum {
     BUFFERED_BYTES_MAX = 32 << 20,
@@ -360,12 +361,11 @@ static void start_consumer(struct perf *p)
 static int create_topic(const struct cli_args *args)
 {
     struct cli_args inner = *args;
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     inner.topic.if_not_exists = true;
     inner.out = cli_capture(&text);
     int r = cli_topic_create(&inner);
     (void)fclose(inner.out);
-    kb_buf_release(&text);
     return r;
 }
 

@@ -1,6 +1,7 @@
 #include "broker/cli/cmd/produce_check.h"
 
 #include "broker/cli/cmd/topic.h"
+#include "proto/base/scoped.h"
 
 static const char *value_of(struct kb_arena *arena,
                             const struct kw_describe_configs_response_result *all, const char *key)
@@ -20,8 +21,7 @@ int cli_record_limits_load(const struct cli_args *args, struct cli_record_limits
 {
     const struct kw_describe_configs_response_result *all = NULL;
     struct cli_client client;
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     *ret = (struct cli_record_limits){0};
     int r = cli_client_init(&client, args);
     if (r == CLI_OK)
@@ -38,7 +38,6 @@ int cli_record_limits_load(const struct cli_args *args, struct cli_record_limits
     if (r == CLI_UNAUTHORIZED)
         cli_error("warning: the dry run does not check sizes, keys and timestamps");
     cli_client_release(&client);
-    kb_arena_release(&arena);
     return r == CLI_UNAUTHORIZED ? CLI_OK : r;
 }
 

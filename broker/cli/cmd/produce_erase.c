@@ -6,6 +6,7 @@
 #include "broker/admin/util/progress.h"
 #include "broker/admin/util/util.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 enum { QUIET_MS = 2000, POLL_MS = 250 };
 
@@ -168,10 +169,9 @@ static bool read_on(struct cli_erasure *e)
     cli_consumer_pump(e->consumer);
     cli_wire_poke_in(e->options.wire, POLL_MS);
     if (elapsed_ms >= QUIET_MS && !e->options.args->quiet) {
-        struct kb_buf text = {0};
+        KB_SCOPED_BUF text = {0};
         kb_buf_printf(&text, "searching for the keys: %" PRIu64 " records read", e->records);
         cli_progress_draw(&e->progress, &text);
-        kb_buf_release(&text);
     }
     return true;
 }

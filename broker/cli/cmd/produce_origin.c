@@ -1,6 +1,7 @@
 #include "broker/cli/cmd/produce_origin.h"
 
 #include "broker/admin/client/client.h"
+#include "proto/base/scoped.h"
 
 static const struct {
     const char *topic, *partition;
@@ -50,8 +51,7 @@ static void load_ends(struct cli_origins *o, const struct cli_args *args)
     struct kw_str name = kw_str_of(args->operands[0]);
     const struct kw_metadata_response_topic *topic = NULL;
     struct cli_client client;
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     if (cli_client_open(&client, args) == 0 && cli_client_refresh(&client, args->operands, 1) == 0)
         topic = cli_client_topic(&client, name);
     o->loaded = true;
@@ -66,7 +66,6 @@ static void load_ends(struct cli_origins *o, const struct cli_args *args)
         o->ends[i] = list[i].result == 0 ? list[i].offset : -1;
     (void)kb_free(list);
     cli_client_release(&client);
-    kb_arena_release(&arena);
 }
 
 int32_t cli_origin_of(struct cli_origins *o, const struct cli_args *args,

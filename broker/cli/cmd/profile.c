@@ -7,6 +7,7 @@
 
 #include "broker/cli/cmd/access/credentials.h"
 #include "broker/admin/util/files.h"
+#include "proto/base/scoped.h"
 
 /* ---- selection ---- */
 
@@ -145,7 +146,7 @@ static void warn_if_overridden(const char *current)
 static void add_row(const struct cli_args *args, json_t *list, const struct cli_profile *p,
                     bool current)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     json_t *options = json_object();
     bool has_password = p->values[CLI_PROFILE_PASSWORD] != NULL;
     for (size_t i = 0; i < CLI_LOGIN_OPTIONS; i++) {
@@ -161,7 +162,6 @@ static void add_row(const struct cli_args *args, json_t *list, const struct cli_
                               cli_text_json(p->values[CLI_PROFILE_BOOTSTRAP]), "options", options,
                               "saved_password", has_password);
     cli_row_cell(args, row, "OPTIONS", "%.*s", (int)text.size, (const char *)text.data);
-    kb_buf_release(&text);
 }
 
 int cli_profile_ls(const struct cli_args *args)
@@ -171,7 +171,7 @@ int cli_profile_ls(const struct cli_args *args)
                                                 {"BOOTSTRAP-SERVER", "bootstrap_server"},
                                                 {"OPTIONS"},
                                                 {NULL}};
-    json_t *names = cli_profile_names();
+    json_auto_t *names = cli_profile_names();
     json_t *list = json_array();
     char *current = NULL;
     int r = cli_profile_current(&current);
@@ -185,7 +185,6 @@ int cli_profile_ls(const struct cli_args *args)
     }
     cli_list_print(args, "profiles", columns, list);
     warn_if_overridden(current);
-    json_decref(names);
     (void)kb_free(current);
     return r;
 }

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "broker/admin/util/files.h"
+#include "proto/base/scoped.h"
 
 #define PROFILES "profiles"
 #define SUFFIX ".properties"
@@ -151,12 +152,11 @@ json_t *cli_profile_names(void)
 static int report_missing(const char *name)
 {
     struct cli_nearest near = {.word = name};
-    json_t *names = cli_profile_names();
+    json_auto_t *names = cli_profile_names();
     for (size_t i = 0; i < json_array_size(names); i++)
         cli_nearest_offer(&near, json_string_value(json_array_get(names, i)));
     cli_error("profile \"%s\" does not exist.%s List: kvorum profile ls", name,
               cli_nearest_text(&near));
-    json_decref(names);
     return CLI_NOT_FOUND;
 }
 
@@ -274,7 +274,7 @@ static bool append_property(struct kb_buf *text, const char *key, const char *va
 
 int cli_profile_write(const struct cli_profile *p, bool replace, bool dry_run)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     char *path = profile_path(p->name);
     int r = path != NULL ? CLI_OK : CLI_USAGE;
     for (size_t i = 0; r == CLI_OK && i < CLI_PROFILE_VALUES; i++) {
@@ -290,7 +290,6 @@ int cli_profile_write(const struct cli_profile *p, bool replace, bool dry_run)
     }
     if (r == CLI_OK && !dry_run)
         r = write_file(path, &text);
-    kb_buf_release(&text);
     (void)kb_free(path);
     return r;
 }
@@ -318,14 +317,13 @@ int cli_profile_remove(const char *name, bool dry_run)
 
 int cli_profile_set_current(const char *name)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     char *path = config_path(CURRENT);
     if (path == NULL) /* then there are no profiles either */
         return name != NULL ? report_missing(name) : CLI_OK;
     if (name != NULL)
         kb_buf_printf(&text, "%s\n", name);
     int r = name != NULL ? write_file(path, &text) : remove_file(path);
-    kb_buf_release(&text);
     (void)kb_free(path);
     return r == CLI_NOT_FOUND ? CLI_OK : r;
 }

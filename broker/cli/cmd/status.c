@@ -13,6 +13,7 @@
 #include "broker/admin/report/levels.h"
 #include "broker/admin/report/mirrors.h"
 #include "broker/admin/report/rejoin.h"
+#include "proto/base/scoped.h"
 
 void cli_status_print_stopped(const struct cli_cluster *c, const char *indent, FILE *out)
 {
@@ -125,10 +126,9 @@ static void print_counts(const struct cli_args *args, const struct cli_cluster *
 static void print_mirrors(const struct cli_args *args, const struct cli_cluster *c)
 {
     for (size_t i = 0; c->mirrors != NULL && i < c->mirrors->n_mirrors; i++) {
-        struct kb_buf text = {0};
+        KB_SCOPED_BUF text = {0};
         cli_words_mirror(c->mirrors->mirrors[i], &text);
         cli_print(args->out, "%.*s\n", (int)text.size, (const char *)text.data);
-        kb_buf_release(&text);
     }
 }
 
@@ -165,11 +165,10 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
     for (size_t i = 0; i < json_array_size(problems); i++)
         cli_print(args->out, "%s\n", json_string_value(json_array_get(problems, i)));
     json_decref(problems);
-    json_t *warnings = cli_cluster_warnings(c);
+    json_auto_t *warnings = cli_cluster_warnings(c);
     cli_reach_check_advertised(c, warnings);
     for (size_t i = 0; i < json_array_size(warnings); i++)
         cli_print(args->out, "warning: %s\n", json_string_value(json_array_get(warnings, i)));
-    json_decref(warnings);
     cli_versions_print(c, args->out);
     if (c->changes)
         cli_features_print_pending(c, args->out);

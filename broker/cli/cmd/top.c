@@ -121,7 +121,7 @@ static void add_topics(json_t *topics, const struct span *s)
 {
     const Kvorum__StatusTopic absent = {0};
     const Kvorum__StatusMetrics *before = s->before->metrics;
-    json_t *indexes = json_object();
+    json_auto_t *indexes = json_object();
     for (size_t i = 0; i < before->n_topics; i++)
         (void)json_object_set_new(indexes, before->topics[i]->name, json_integer((json_int_t)i));
     for (size_t i = 0; i < s->now->metrics->n_topics; i++) {
@@ -138,7 +138,6 @@ static void add_topics(json_t *topics, const struct span *s)
         add_rate(o, "produce_bytes_per_s", old->produce_bytes, t->produce_bytes, s->seconds);
         add_rate(o, "fetch_bytes_per_s", old->fetch_bytes, t->fetch_bytes, s->seconds);
     }
-    json_decref(indexes);
 }
 
 struct ranked {
@@ -238,16 +237,16 @@ static void print_report(const struct cli_args *args, const struct cli_cluster *
 {
     static const enum cli_color colors[] = {
         [CLI_HEALTHY] = CLI_GREEN, [CLI_DEGRADED] = CLI_YELLOW, [CLI_UNAVAILABLE] = CLI_RED};
-    json_t *nodes = json_array();
-    json_t *by_name = json_object();
+    json_auto_t *nodes = json_array();
+    json_auto_t *by_name = json_object();
     for (size_t i = 0; i < c->nodes_count; i++) {
         struct span s = {0};
         if (find_span(before, c->nodes[i].status, &s))
             add_topics(by_name, &s);
         (void)json_array_append_new(nodes, node_json(c, &c->nodes[i], &s));
     }
-    json_t *topics = rank_topics(by_name);
-    json_t *clients = busiest_clients(args, c);
+    json_auto_t *topics = rank_topics(by_name);
+    json_auto_t *clients = busiest_clients(args, c);
     if (args->json) {
         cli_json_print(args, json_pack("{s:I, s:o?, s:O, s:O, s:O, s:O}", "wall_ms",
                                        (json_int_t)cli_wall_ms(), "cluster", cli_cluster_json(c),
@@ -264,10 +263,6 @@ static void print_report(const struct cli_args *args, const struct cli_cluster *
         print_topics(args, topics);
         print_clients(args, clients);
     }
-    json_decref(nodes);
-    json_decref(topics);
-    json_decref(clients);
-    json_decref(by_name);
 }
 
 /* ---- sampling ---- */

@@ -1,5 +1,6 @@
 /* kvorum topic restore: brings a deleted topic back from the trash. */
 #include "broker/cli/cmd/trash.h"
+#include "proto/cluster/field.h"
 
 enum { PLAN_ROWS_MAX = 20 }; /* beyond that, only partitions that lack something */
 
@@ -201,8 +202,7 @@ static int confirm_and_request(struct restore *r)
     if (result == CLI_OK && !r->c->args->yes)
         result = check_again(r);
     restore.has_accept_loss = restore.accept_loss = r->c->args->accept_loss;
-    restore.has_topic_id = 1;
-    restore.topic_id = r->topic->topic_id;
+    KC_SET(&restore, topic_id, r->topic->topic_id);
     restore.name = (char *)(uintptr_t)r->name;
     request.kind_case = KVORUM__TRASH_REQUEST__KIND_RESTORE;
     request.restore = &restore;

@@ -2,6 +2,7 @@
 #include "broker/admin/report/floor.h"
 #include "broker/admin/report/group.h"
 #include "broker/cli/cmd/trash.h"
+#include "proto/base/scoped.h"
 
 enum {
     OFFSETS_BY_NAME_CAP = 9,
@@ -33,14 +34,13 @@ static void ask_coordinator(struct cli_client *c, const struct groups *all, int3
                             struct kw_offset_fetch_request_group_topic *topic, size_t *next,
                             json_t *names)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct kw_offset_fetch_request request;
     struct cli_request r = {.node_id = node_id,
                             .api_key = KW_API_OFFSET_FETCH,
                             .version_cap = OFFSETS_BY_NAME_CAP,
                             .request = &request};
     int32_t most = PARTITIONS_PER_REQUEST / (topic->partition_indexes_count + 1) + 1;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     kw_offset_fetch_request_init(&request);
     request.groups = kb_arena_new_array(&arena, struct kw_offset_fetch_request_group, (size_t)most);
     for (; *next < all->count && request.groups_count < most; ++*next) {
@@ -54,7 +54,6 @@ static void ask_coordinator(struct cli_client *c, const struct groups *all, int3
     }
     if (request.groups_count > 0 && cli_client_call(c, &arena, &r, 1) == 0)
         take_groups(r.response, names);
-    kb_arena_release(&arena);
 }
 
 static json_t *groups_of(struct cli_client *c, struct kb_arena *arena, const struct groups *all,

@@ -1,11 +1,13 @@
 /* kvorum topic trim: deletes the oldest records of partitions. */
 #include <errno.h>
+#include <stdckdint.h>
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/configs.h"
 #include "broker/cli/cmd/freed_space.h"
 #include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/selection.h"
+#include "proto/base/scoped.h"
 
 static const char FAILURE[] = "cannot trim";
 
@@ -87,7 +89,7 @@ static int plan_item(struct trim *t, struct item *item, const struct cli_offset 
     if (item->target > row->log_start) {
         item->result = -EINPROGRESS;
         t->affected++;
-        if (__builtin_add_overflow(t->records, item->target - row->log_start, &t->records))
+        if (ckd_add(&t->records, t->records, item->target - row->log_start))
             t->records = INT64_MAX;
     }
     return CLI_OK;
@@ -201,10 +203,9 @@ static void print_items(const struct trim *t)
     cli_report_print(t->client->args, "partitions", columns, report);
     if (t->applied || t->affected == 0 || t->client->args->json)
         return;
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     cli_freed_describe(&t->freed, &text);
     cli_say(t->client->args, "%.*s", (int)text.size, (const char *)text.data);
-    kb_buf_release(&text);
 }
 
 /* ---- carrying it out ---- */

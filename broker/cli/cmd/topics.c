@@ -12,6 +12,7 @@
 #include "broker/admin/report/conditions.h"
 #include "broker/admin/report/mirrors.h"
 #include "broker/cli/scale/scale.h"
+#include "proto/cluster/field.h"
 
 enum { CREATE_CAP = 6, DELETE_BY_ID = 6 };
 
@@ -97,8 +98,8 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
 {
     const struct cli_args *args = c->args;
     struct cli_cluster cluster = {.with_mirrors = true};
-    json_t *sizes = cli_topic_sizes(args, &cluster);
-    json_t *mirrored = cli_mirrored_topics_json(&cluster);
+    json_auto_t *sizes = cli_topic_sizes(args, &cluster);
+    json_auto_t *mirrored = cli_mirrored_topics_json(&cluster);
     const struct cli_column columns[] = {
         {"TOPIC", "name"},
         {">PARTITIONS", "partitions"},
@@ -128,8 +129,6 @@ static void list_topics(const struct cli_client *c, struct cli_moving moving)
             cli_row_color(args, row, n.leaderless > 0 ? CLI_RED : CLI_YELLOW);
     }
     cli_list_print(args, "topics", columns, topics);
-    json_decref(mirrored);
-    json_decref(sizes);
     cli_cluster_release(&cluster);
     (void)kb_free(list);
 }
@@ -348,10 +347,8 @@ static int plan_alter(struct cli_client *c, struct kb_arena *arena, json_t *topi
         if (refusal != CLI_OK)
             return refusal;
     }
-    json_t *deletions = cli_deletions_plan(c, arena, &change, topics);
-    int r = confirm_alter(args, topics, deletions);
-    json_decref(deletions);
-    return r;
+    json_auto_t *deletions = cli_deletions_plan(c, arena, &change, topics);
+    return confirm_alter(args, topics, deletions);
 }
 
 static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topics)
@@ -381,12 +378,11 @@ static int alter(struct cli_client *c, struct kb_arena *arena)
     int r = cli_need_topics(c, "cannot alter");
     if (r != CLI_OK)
         return r;
-    json_t *topics = topics_to_alter(c);
+    json_auto_t *topics = topics_to_alter(c);
     r = cli_deletions_are_shown(c->args) ? plan_alter(c, arena, topics)
                                          : confirm_alter(c->args, topics, NULL);
     if (r == CLI_OK && !c->args->dry_run)
         r = alter_each(c, arena, topics);
-    json_decref(topics);
     return r;
 }
 
@@ -519,7 +515,7 @@ static int purge_topics(struct cli_client *c, struct kb_arena *arena, struct doo
         ids[i] = (ProtobufCBinaryData){sizeof(struct kb_uuid), d->topics[i].topic_id.bytes};
     purge.n_topic_ids = d->count;
     purge.topic_ids = ids;
-    purge.has_live = purge.live = 1;
+    KC_SET(&purge, live, true);
     request.kind_case = KVORUM__TRASH_REQUEST__KIND_PURGE;
     request.purge = &purge;
     int result = cli_trash_call(c, arena, "cannot delete topics", CLI_ANY_NODE, &request, NULL);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "broker/cli/compat/acls_private.h"
+#include "proto/base/scoped.h"
 
 /* ---- order ---- */
 
@@ -186,9 +187,8 @@ static int act(const struct compat_line *line, const struct cli_args *args,
                const struct cli_acl_list *selected)
 {
     struct cli_client c;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = compat_connect(&c, args);
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     if (r == CLI_OK && line->action == COMPAT_ACLS_LIST)
         r = list_acls(line, &c, &arena, selected);
     for (size_t at = 0; r == CLI_OK && line->action != COMPAT_ACLS_LIST && at < selected->count;) {
@@ -196,7 +196,6 @@ static int act(const struct compat_line *line, const struct cli_args *args,
         r = line->action == COMPAT_ACLS_ADD ? add_to_resource(&c, &arena, &part)
                                             : remove_from_resource(&c, &arena, &part);
     }
-    kb_arena_release(&arena);
     cli_client_release(&c);
     return r;
 }

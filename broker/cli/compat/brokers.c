@@ -3,6 +3,7 @@
 
 #include "broker/admin/client/controllers.h"
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 enum { CLUSTER_ID = 1, LIST_ENDPOINTS = 2, API_VERSIONS_CAP = 2, ENDPOINT_CONTROLLERS = 2 };
 
@@ -158,17 +159,15 @@ static int describe_controllers(struct cli_client *c, struct kb_arena *arena, un
 static int run_on_controllers(const struct compat_line *line, const struct cli_args *args)
 {
     struct cli_client c;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     if (compat_has(line, "bootstrap-server")) {
         cli_error("give either --bootstrap-server or --bootstrap-controller, not both");
         return CLI_USAGE;
     }
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     int r = cli_client_init(&c, args);
     if (r == CLI_OK)
         r = describe_controllers(&c, &arena, line->action);
     cli_client_release(&c);
-    kb_arena_release(&arena);
     return r;
 }
 

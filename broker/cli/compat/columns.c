@@ -1,21 +1,19 @@
 /* Tables with the column widths and trailing spaces of Kafka's tools. */
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 static json_t *escaped(struct kw_str text)
 {
-    struct kb_buf out = {0};
+    KB_SCOPED_BUF out = {0};
     kw_escape_controls(text, &out);
-    json_t *j = cli_str_json(
-        out.size > 0 ? (struct kw_str){(const char *)out.data, (int32_t)out.size} : KW_STR(""));
-    kb_buf_release(&out);
-    return j;
+    return cli_str_json(out.size > 0 ? (struct kw_str){(const char *)out.data, (int32_t)out.size}
+                                     : KW_STR(""));
 }
 
 void compat_print_text(struct kw_str text)
 {
-    json_t *j = escaped(text);
+    json_auto_t *j = escaped(text);
     (void)fputs(json_string_value(j), stdout);
-    json_decref(j);
 }
 
 void compat_cell(json_t *cells, struct kw_str text)

@@ -3,6 +3,7 @@
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/compat/configs_private.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 /* Kafka's messages name a type by dropping its last letter. */
 #define SINGULAR(type) (int)strlen((type)->name) - 1, (type)->name
@@ -137,7 +138,7 @@ static int describe_entity(struct cli_client *c, const struct compat_entity *e, 
 {
     const struct kw_describe_configs_response_result *got = NULL;
     struct cli_config_resource resource = resource_of(c, e);
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     if (*e->name == '\0') {
         (void)printf("Default configs for %s in the cluster are:\n", e->type->name);
     } else {
@@ -145,7 +146,6 @@ static int describe_entity(struct cli_client *c, const struct compat_entity *e, 
         compat_print_text(kw_str_of(e->name));
         (void)puts(" are:");
     }
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(c); /* there may be many */
     int r = cli_configs_describe(c, &arena, &resource, true, &got);
     if (r == CLI_OK)
@@ -154,7 +154,6 @@ static int describe_entity(struct cli_client *c, const struct compat_entity *e, 
         if (all || is_own(e, &got->configs[i]))
             print_config(&got->configs[i]);
     }
-    kb_arena_release(&arena);
     return r;
 }
 
@@ -163,7 +162,7 @@ static int describe(struct cli_client *c, struct kb_arena *arena, const struct c
 {
     if (e->name != NULL && all)
         return describe_entity(c, e, true);
-    json_t *names = json_object();
+    json_auto_t *names = json_object();
     int r = list_entities(c, arena, e, names);
     if (e->name == NULL) {
         for (void *at = json_object_iter(names); r == CLI_OK && at != NULL;
@@ -176,7 +175,6 @@ static int describe(struct cli_client *c, struct kb_arena *arena, const struct c
         compat_print_text(kw_str_of(e->name));
         (void)puts("' doesn't exist and doesn't have dynamic config.");
     }
-    json_decref(names);
     return r;
 }
 
@@ -187,7 +185,7 @@ static int check_loggers(struct cli_client *c, struct kb_arena *arena,
                          size_t count)
 {
     const struct kw_describe_configs_response_result *got = NULL;
-    struct kb_buf invalid = {0};
+    KB_SCOPED_BUF invalid = {0};
     int r = cli_configs_describe(c, arena, resource, false, &got);
     for (size_t i = 0; r == CLI_OK && i < count; i++) {
         char *name = kb_strndup(entries[i], strcspn(entries[i], "="));
@@ -199,7 +197,6 @@ static int check_loggers(struct cli_client *c, struct kb_arena *arena,
         cli_error("Invalid broker logger(s): %.*s", (int)invalid.size, (const char *)invalid.data);
         r = CLI_FAILED;
     }
-    kb_buf_release(&invalid);
     return r;
 }
 
@@ -241,9 +238,8 @@ static int act(const struct compat_line *line, const struct cli_args *args,
     const struct compat_entity *e = command->entities;
     bool quotas = e->type->quota_type != NULL;
     struct cli_client c;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = compat_connect(&c, args);
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     if (r == CLI_OK && line->action == COMPAT_CONFIGS_DESCRIBE) {
         r = quotas ? compat_quotas_describe(&c, &arena, command)
                    : describe(&c, &arena, e, compat_has(line, "all"));
@@ -252,7 +248,6 @@ static int act(const struct compat_line *line, const struct cli_args *args,
         if (r == CLI_OK)
             print_completed(e);
     }
-    kb_arena_release(&arena);
     cli_client_release(&c);
     return r;
 }

@@ -3,6 +3,7 @@
 
 #include "broker/cli/compat/configs_private.h"
 #include "broker/admin/util/files.h"
+#include "proto/base/scoped.h"
 
 const struct compat_flag compat_configs_flags[] = {
     {{"alter"}, NULL, "change the configs of one entity", COMPAT_ACTION, COMPAT_CONFIGS_ALTER},
@@ -173,7 +174,7 @@ static int32_t span(struct kw_str text, char separator)
 static bool read_pair(struct kw_str pair, json_t *added)
 {
     struct kw_str key = {pair.data, span(pair, '=')};
-    struct kb_buf value = {0};
+    KB_SCOPED_BUF value = {0};
     if (key.size == pair.size) {
         cli_error(
             "--add-config takes KEY=VALUE pairs. Put a value with commas in brackets: KEY=[A,B]");
@@ -187,9 +188,7 @@ static bool read_pair(struct kw_str pair, json_t *added)
     }
     struct kw_str text =
         compat_trim((struct kw_str){(const char *)value.data, (int32_t)value.size});
-    bool ok = put(added, compat_trim(key), json_stringn_nocheck(text.data, (size_t)text.size));
-    kb_buf_release(&value);
-    return ok;
+    return put(added, compat_trim(key), json_stringn_nocheck(text.data, (size_t)text.size));
 }
 
 static bool read_list(const char *list, bool pairs, json_t *object)

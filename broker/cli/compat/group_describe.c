@@ -1,6 +1,7 @@
 /* The three views of kafka-consumer-groups --describe. */
 #include "broker/admin/report/group.h"
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 enum { MEMBER_COLUMNS = 5, VERBOSE_MEMBER_COLUMNS = 9 };
 
@@ -61,7 +62,7 @@ static int64_t assignment_of(const struct cli_group *g,
 static void verbose_cells(json_t *cells, const struct kw_consumer_group_describe_response_group *g,
                           int32_t member, const struct kb_buf *current)
 {
-    struct kb_buf target = {0};
+    KB_SCOPED_BUF target = {0};
     for (int32_t i = 0;
          g != NULL && i < g->members[member].target_assignment.topic_partitions_count; i++) {
         const struct kw_consumer_group_describe_response_topic_partition *t =
@@ -74,7 +75,6 @@ static void verbose_cells(json_t *cells, const struct kw_consumer_group_describe
     compat_cell(cells, (struct kw_str){(const char *)current->data, (int32_t)current->size});
     compat_cell_number(cells, g != NULL ? g->assignment_epoch : -1);
     compat_cell(cells, (struct kw_str){(const char *)target.data, (int32_t)target.size});
-    kb_buf_release(&target);
 }
 
 static void print_members(const struct cli_group *g, bool verbose)
@@ -92,13 +92,12 @@ static void print_members(const struct cli_group *g, bool verbose)
         return;
     json_t *cells = json_array();
     for (int32_t i = 0; i < g->about->members_count; i++) {
-        struct kb_buf text = {0};
+        KB_SCOPED_BUF text = {0};
         compat_cell(cells, kw_str_of(g->name));
         member_cells(cells, &g->about->members[i]);
         compat_cell_number(cells, assignment_of(g, &g->about->members[i], &text));
         if (verbose)
             verbose_cells(cells, g->consumer, i, &text);
-        kb_buf_release(&text);
     }
     (void)putchar('\n');
     compat_columns_print(columns, verbose ? VERBOSE_MEMBER_COLUMNS : MEMBER_COLUMNS, cells);
@@ -112,7 +111,7 @@ static void print_state(const struct cli_client *c, const struct cli_group *g)
                                                    {"STATE", 20},
                                                    {"#MEMBERS", 0}};
     json_t *cells = json_array();
-    struct kb_buf where = {0};
+    KB_SCOPED_BUF where = {0};
     for (int32_t i = 0; i < c->metadata->brokers_count; i++) {
         const struct kw_metadata_response_broker *b = &c->metadata->brokers[i];
         if (b->node_id == g->coordinator)
@@ -126,7 +125,6 @@ static void print_state(const struct cli_client *c, const struct cli_group *g)
     compat_cell_number(cells, g->about->members_count);
     (void)putchar('\n');
     compat_columns_print(columns, sizeof(columns) / sizeof(columns[0]), cells);
-    kb_buf_release(&where);
 }
 
 static void print_group(const struct compat_line *line, struct cli_client *c,
@@ -149,9 +147,8 @@ static void print_group(const struct compat_line *line, struct cli_client *c,
 
 int compat_group_describe(const struct compat_line *line, struct cli_client *c, const char *name)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct cli_group g;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(c);
     int r = cli_group_load(c, &arena, name, &g);
     if (r == CLI_OK &&
@@ -164,6 +161,5 @@ int compat_group_describe(const struct compat_line *line, struct cli_client *c, 
         print_group(line, c, &arena, &g);
     }
     cli_group_release(&g);
-    kb_arena_release(&arena);
     return r;
 }

@@ -3,6 +3,7 @@
 
 #include "broker/admin/report/group.h"
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 enum { LIST = 1, DESCRIBE = 2, DELETE = 4, RESET = 8, PER_GROUP = DESCRIBE | DELETE | RESET };
 
@@ -103,7 +104,7 @@ static int describe(const struct compat_line *line, struct cli_client *c, const 
 
 static int delete_groups(struct cli_args *args, const char *const *names)
 {
-    struct kb_buf deleted = {0};
+    KB_SCOPED_BUF deleted = {0};
     int r = CLI_OK;
     for (; *names != NULL; names++) {
         json_t *result = NULL;
@@ -119,7 +120,6 @@ static int delete_groups(struct cli_args *args, const char *const *names)
         compat_print_text((struct kw_str){(const char *)deleted.data, (int32_t)deleted.size});
         (void)puts(") was successful.");
     }
-    kb_buf_release(&deleted);
     return r;
 }
 
@@ -233,12 +233,11 @@ static bool translate(const struct compat_line *line, struct cli_args *args)
 static int run(const struct compat_line *line, struct cli_args *args)
 {
     struct cli_client c;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct cli_listed_group *listed = NULL;
     size_t count = 0;
     if (!translate(line, args))
         return CLI_USAGE;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     int r = compat_connect(&c, args);
     if (r == CLI_OK && !compat_has(line, "group"))
         r = cli_groups_list(&c, &arena, &listed, &count);
@@ -246,7 +245,6 @@ static int run(const struct compat_line *line, struct cli_args *args)
         list(line, listed, count);
     else if (r == CLI_OK)
         r = act(line, args, &c, &arena, listed, count);
-    kb_arena_release(&arena);
     cli_client_release(&c);
     return r;
 }

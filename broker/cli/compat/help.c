@@ -1,9 +1,10 @@
 /* Help pages and the reference, from the tables of flags and properties. */
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 static void print_flag(const struct compat_flag *f, bool markdown, FILE *out)
 {
-    struct kb_buf name = {0};
+    KB_SCOPED_BUF name = {0};
     for (size_t i = 0; i < COMPAT_NAMES_MAX && f->names[i] != NULL; i++) {
         const char *dashes = f->names[i][1] == '\0' ? "-" : "--";
         kb_buf_printf(&name, "%s%s%s", i > 0 ? ", " : "", f->kind == COMPAT_VERB ? "" : dashes,
@@ -13,7 +14,6 @@ static void print_flag(const struct compat_flag *f, bool markdown, FILE *out)
         kb_buf_printf(&name, f->kind == COMPAT_OPTIONAL ? " [%s]" : " %s", f->value);
     kb_buf_append(&name, "", 1);
     cli_help_row(out, markdown, (const char *)name.data, f->doc);
-    kb_buf_release(&name);
 }
 
 static void print_properties(const struct compat_property *p, bool markdown, FILE *out)

@@ -3,10 +3,11 @@
 
 #include "broker/cli/cmd/topic.h"
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 struct tls_pattern *compat_pattern_compile(const char *pattern)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     bool foreign = false;
     char *why = NULL;
     kb_buf_reserve(&text, 1);
@@ -15,7 +16,6 @@ struct tls_pattern *compat_pattern_compile(const char *pattern)
             kb_buf_append(&text, *at == ',' ? "|" : at, 1);
     }
     struct tls_pattern *p = tls_pattern_compile(kb_view_of(text.data, text.size), &foreign, &why);
-    kb_buf_release(&text);
     (void)kb_free(why);
     /* A pattern may select topics to delete, so one that Java refuses gets no other meaning. */
     return foreign ? tls_pattern_free(p) : p;
@@ -35,14 +35,13 @@ int compat_match_topics(const struct cli_client *c, const char *pattern, bool in
     }
     const struct kw_metadata_response_topic **topics = cli_topics_sorted(c, true, &count);
     for (size_t i = 0; i < count && match != TLS_MATCH_FAILED; i++) {
-        json_t *name = cli_str_json(topics[i]->name);
+        json_auto_t *name = cli_str_json(topics[i]->name);
         if (internal || !topics[i]->is_internal)
             match = tls_pattern_match_whole(p, kb_view_str(json_string_value(name)));
         else
             match = kw_str_is(topics[i]->name, pattern) ? TLS_MATCH : TLS_NO_MATCH;
         if (match == TLS_MATCH)
             (void)json_array_append(names, name);
-        json_decref(name);
     }
     (void)kb_free(topics);
     (void)tls_pattern_free(p);

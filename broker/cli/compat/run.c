@@ -3,6 +3,7 @@
 
 #include "broker/admin/util/capture.h"
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 /* Init containers rely on Kafka's tools to block until the broker is up. */
 int compat_connect(struct cli_client *c, const struct cli_args *args)
@@ -32,12 +33,11 @@ int compat_connect(struct cli_client *c, const struct cli_args *args)
 int compat_call(int (*command)(const struct cli_args *), const struct cli_args *args, json_t **ret)
 {
     struct cli_args captured = *args;
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     captured.json = captured.json_lines = true;
     captured.out = cli_capture(&text);
     int r = command(&captured);
     (void)fclose(captured.out);
     *ret = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
-    kb_buf_release(&text);
     return r;
 }

@@ -1,5 +1,6 @@
 /* kafka-topics. */
 #include "broker/cli/compat/private.h"
+#include "proto/base/scoped.h"
 
 enum { LIST = 1, CREATE = 2, DESCRIBE = 4, ALTER = 8, DELETE = 16 };
 enum { REGISTRATION_WAIT_MS = 3000 };
@@ -100,7 +101,7 @@ static void print_summary(const json_t *topic, bool only_with_overrides)
 {
     const json_t *partitions = json_object_get(topic, "partitions");
     const json_t *configs = json_object_get(topic, "configs");
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     for (size_t i = 0; i < json_array_size(configs); i++) {
         const json_t *c = json_array_get(configs, i);
         if (strcmp(cli_json_text(c, "source"), "DEFAULT_CONFIG") != 0)
@@ -117,7 +118,6 @@ static void print_summary(const json_t *topic, bool only_with_overrides)
         compat_print_text((struct kw_str){(const char *)text.data, (int32_t)text.size});
         (void)putchar('\n');
     }
-    kb_buf_release(&text);
 }
 
 static bool is_filtered(const struct cli_args *args)
@@ -237,7 +237,7 @@ static int run(const struct compat_line *line, struct cli_args *args)
     struct cli_client c;
     if (!translate(line, args))
         return CLI_USAGE;
-    json_t *names = json_array();
+    json_auto_t *names = json_array();
     int r = compat_connect(&c, args);
     if (r == CLI_OK && line->action == CREATE)
         wait_for_replicas(&c);
@@ -246,7 +246,6 @@ static int run(const struct compat_line *line, struct cli_args *args)
     cli_client_release(&c);
     if (r == CLI_OK)
         r = act(line, args, names);
-    json_decref(names);
     return r;
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "broker/cli/dump/verify.h"
+#include "proto/base/scoped.h"
 #include "replication/log/dir/dir_text.h"
 #include "replication/log/format/names.h"
 #include "replication/log/journal/entry.h"
@@ -40,11 +41,10 @@ static void take_offset(void *arg, const char *topic, size_t topic_size, int32_t
 static json_t *load_checkpoint(struct cli_verify *v, const struct cli_data_dir *d, const char *name)
 {
     json_t *offsets = json_object();
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     if (cli_verify_read(v, d->path, name, &text) &&
         dir_checkpoint_parse(kb_view_of(text.data, text.size), take_offset, offsets) < 0)
         report_corrupt(v, d, name, "the checkpoint is corrupt");
-    kb_buf_release(&text);
     return offsets;
 }
 
@@ -109,7 +109,7 @@ static void load_entries(struct cli_verify *v, struct cli_data_dir *d,
 static void load_journal(struct cli_verify *v, struct cli_data_dir *d)
 {
     struct log_journal_point start = {0};
-    struct kb_buf bytes = {0};
+    KB_SCOPED_BUF bytes = {0};
     bool exists = cli_verify_read(v, d->path, LOG_JOURNAL_FILE, &bytes);
     if (exists && log_journal_point_parse(kb_view_of(bytes.data, bytes.size), &start))
         load_entries(v, d, start);
@@ -118,14 +118,13 @@ static void load_journal(struct cli_verify *v, struct cli_data_dir *d)
                        "the file is corrupt, so any log may lack its latest records");
     d->journal_id = start.id;
     d->spans_rolls = bytes.size == LOG_JOURNAL_START_BYTES;
-    kb_buf_release(&bytes);
 }
 
 /* The log's entries below this sequence number are void. */
 static uint64_t load_fence(struct cli_verify *v, const struct cli_data_dir *d, const char *log)
 {
     struct log_journal_point fence = {0};
-    struct kb_buf bytes = {0};
+    KB_SCOPED_BUF bytes = {0};
     char *name = kb_asprintf("%s/" LOG_FILE_JOURNAL_FENCE, log);
     if (cli_verify_read(v, d->path, name, &bytes) &&
         !log_journal_point_parse(kb_view_of(bytes.data, bytes.size), &fence)) {
@@ -134,7 +133,6 @@ static uint64_t load_fence(struct cli_verify *v, const struct cli_data_dir *d, c
         fence = (struct log_journal_point){d->journal_id, UINT64_MAX};
     }
     (void)kb_free(name);
-    kb_buf_release(&bytes);
     return fence.id == d->journal_id ? fence.sequence : 0;
 }
 

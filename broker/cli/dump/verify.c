@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "proto/base/scoped.h"
 #include "replication/log/dir/dir_text.h"
 #include "replication/log/format/metadata.h"
 #include "replication/log/format/names.h"
@@ -89,26 +90,24 @@ static struct log_journal_reach reach_of(const struct cli_verify *v, const struc
 
 static int64_t load_gaps_below(struct cli_verify *v, const char *path)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     struct log_metadata metadata = {.gaps_below = INT64_MAX};
     if (cli_verify_read(v, path, LOG_FILE_METADATA, &text) &&
         log_metadata_parse(kb_view_of(text.data, text.size), &metadata) < 0)
         cli_verify_problem(v, path, LOG_FILE_METADATA " is corrupt");
-    kb_buf_release(&text);
     return metadata.gaps_below;
 }
 
 /* The offset from which the log must have its segments, or INT64_MAX. */
 static int64_t load_first_segment(struct cli_verify *v, const char *path)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     struct log_offsets offsets = {.first_segment = INT64_MAX};
     /* A power loss may leave it incomplete. */
     if (cli_verify_read(v, path, LOG_FILE_OFFSETS, &text) &&
         log_offsets_parse(kb_view_of(text.data, text.size), &offsets) < 0 &&
         cli_data_dir_is_clean(v->data))
         cli_verify_problem(v, path, LOG_FILE_OFFSETS " is corrupt");
-    kb_buf_release(&text);
     return offsets.start > offsets.first_segment ? offsets.start : offsets.first_segment;
 }
 
@@ -174,7 +173,7 @@ static void check_files(struct cli_verify *v, const struct listing *l, const cha
 static void check_log(struct cli_verify *v, const struct listing *l, const char *log)
 {
     struct log_epochs epochs = {0};
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     struct cli_dump_context c = {
         .gaps_below = load_gaps_below(v, l->path), .end_offset = -1, .epochs = &epochs};
     /* During a truncation or reset, the checkpoints may describe the log as it was before. */
@@ -203,7 +202,6 @@ static void check_log(struct cli_verify *v, const struct listing *l, const char 
     check_files(v, l, log, &c);
     v->logs++;
     log_epochs_release(&epochs);
-    kb_buf_release(&text);
 }
 
 /* ---- directories ---- */

@@ -3,7 +3,6 @@
 
 /* Which replicas of one broker move between its log directories. A pure function. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

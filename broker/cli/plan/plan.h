@@ -1,7 +1,6 @@
 #ifndef CLI_PLAN_H
 #define CLI_PLAN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

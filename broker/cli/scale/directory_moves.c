@@ -9,7 +9,7 @@ enum {
     POLL_MS_MIN = 50,
     POLL_MS_MAX = 1000,
 };
-#define WAVE_BYTES_MAX (INT64_C(16) << 30)
+constexpr int64_t WAVE_BYTES_MAX = INT64_C(16) << 30;
 
 /* ---- planning ---- */
 

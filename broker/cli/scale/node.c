@@ -1,5 +1,6 @@
 /* kvorum node drain and remove. */
 #include "broker/cli/scale/private.h"
+#include "proto/base/scoped.h"
 
 enum { STOP_POLL_MS = 200 };
 
@@ -92,11 +93,9 @@ static int try_unregister(struct scale *s, int32_t id, bool *ret_runs)
 {
     const struct kw_unregister_broker_request request = {.broker_id = id};
     struct scale_call call = {KW_API_UNREGISTER_BROKER, &request, unregister_error, NULL};
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = scale_call(s, &arena, &call);
     *ret_runs = r == CLI_OK && still_runs(call.response);
-    kb_arena_release(&arena);
     return r;
 }
 

@@ -1,5 +1,6 @@
 /* Progress: a bar on a terminal, otherwise an occasional line or JSON object. */
 #include "broker/cli/scale/private.h"
+#include "proto/base/scoped.h"
 
 static void describe(const struct scale_progress *p, struct kb_buf *text)
 {
@@ -31,7 +32,7 @@ static json_t *crowded_json(const struct scale_progress *p)
 
 void scale_progress(struct scale *s, const struct scale_progress *p)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     if (s->args->quiet || p->total == 0)
         return;
     if (s->args->json_lines) {
@@ -53,7 +54,6 @@ void scale_progress(struct scale *s, const struct scale_progress *p)
     s->told_of_space |= p->crowded != NULL;
     describe(p, &text);
     cli_progress_draw(&s->line, &text);
-    kb_buf_release(&text);
 }
 
 void scale_progress_end(struct scale *s)

@@ -1,5 +1,6 @@
 /* kvorum rebalance, and topic alter -r. */
 #include "broker/cli/scale/private.h"
+#include "proto/base/scoped.h"
 
 enum { INTERNAL_FACTOR = 3, TOPICS_NAMED_MAX = 20 };
 
@@ -53,7 +54,7 @@ static int request_balance(struct scale *s)
  * more than three replicas, because --all would lower that topic's factor. */
 static void advise_more_replicas(struct scale *s)
 {
-    struct kb_buf names = {0};
+    KB_SCOPED_BUF names = {0};
     size_t count = 0;
     bool has_more = false, has_dash = false;
     for (size_t i = 0; i < s->state.partitions_count; i = scale_topic_end(&s->state, i)) {
@@ -74,7 +75,6 @@ static void advise_more_replicas(struct scale *s)
                                    : has_dash ? " --"
                                               : "",
                                    all ? 0 : (int)names.size, (const char *)names.data);
-    kb_buf_release(&names);
 }
 
 static bool moves_between_brokers(const struct scale *s)

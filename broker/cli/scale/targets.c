@@ -1,5 +1,8 @@
 /* Runs the planner on the cluster's state, and explains its refusals. */
+#include <stdckdint.h>
+
 #include "broker/cli/scale/private.h"
+#include "proto/base/scoped.h"
 
 static enum plan_role role_of(const struct scale *s, const struct scale_broker *b)
 {
@@ -28,8 +31,7 @@ static int64_t sum_of_room(struct kc_room room, enum kc_space_class class)
 {
     int64_t sum = 0;
     for (size_t i = 0; i < room.count; i++) {
-        if (room.directories[i].open &&
-            __builtin_add_overflow(sum, scale_room_bytes(room, i, class), &sum))
+        if (room.directories[i].open && ckd_add(&sum, sum, scale_room_bytes(room, i, class)))
             return INT64_MAX;
     }
     return sum;
@@ -106,11 +108,9 @@ static int refuse(struct scale *s, enum plan_result why, const struct limits *li
 {
     /* Without a quorum the metadata is frozen, so the planner's reason would mislead. */
     if (s->cluster.voters > 0 && s->cluster.voters_up <= s->cluster.voters / 2) {
-        struct kb_buf text = {0};
+        KB_SCOPED_BUF text = {0};
         cli_words_no_quorum(&s->cluster, &text);
-        int code = scale_fail(s, CLI_FAILED, "%s", (const char *)text.data);
-        kb_buf_release(&text);
-        return code;
+        return scale_fail(s, CLI_FAILED, "%s", (const char *)text.data);
     }
     if (why == PLAN_TOO_FEW_NODES)
         return scale_fail(s, CLI_FAILED,

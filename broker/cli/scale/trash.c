@@ -2,6 +2,7 @@
 #include "broker/admin/report/floor.h"
 #include "broker/admin/report/trash.h"
 #include "broker/cli/scale/private.h"
+#include "proto/base/scoped.h"
 
 enum { TOPICS_SHOWN = 20 }; /* beyond that, only those that lose a last copy */
 
@@ -31,8 +32,7 @@ int scale_plan_trash(struct scale *s)
 {
     struct cli_client *c = &s->client;
     struct cli_trash trash = {0};
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     s->deleted_topics = json_array();
     c->deadline_ms = cli_now_ms() + (uint64_t)s->args->timeout_ms;
     int r = cli_refresh_for(c, s->what, NULL, 0);
@@ -40,7 +40,6 @@ int scale_plan_trash(struct scale *s)
         r = cli_trash_load(c, &arena, NULL, 0, &trash);
     for (size_t i = 0; r == CLI_OK && trash.listed != NULL && i < trash.listed->n_topics; i++)
         add_topic(s, &trash, trash.listed->topics[i]);
-    kb_arena_release(&arena);
     return r;
 }
 

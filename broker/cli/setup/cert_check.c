@@ -8,7 +8,7 @@
 #include "broker/tls/certificate.h"
 #include "broker/tls/context.h"
 
-#define DAY_MS ((int64_t)86400000)
+constexpr int64_t DAY_MS = 86400000;
 #define INSTALL "Copy the host's folder to it, and install it."
 
 enum { CA_WARNING_DAYS = SETUP_CERTIFICATE_DAYS };
@@ -163,7 +163,7 @@ int cli_cert_check(const struct cli_args *args)
                   "--dir");
         return CLI_USAGE;
     }
-    json_t *findings = json_array();
+    json_auto_t *findings = json_array();
     int r = CLI_OK;
     if (args->operands_count > 0)
         check_files(args, findings);
@@ -174,6 +174,5 @@ int cli_cert_check(const struct cli_args *args)
     if (setup_findings_count(findings, SETUP_FAILED) > 0 ||
         setup_findings_count(findings, SETUP_UNKNOWN) > 0)
         r = CLI_UNHEALTHY;
-    json_decref(findings);
     return r;
 }

@@ -124,10 +124,8 @@ struct setup_ports setup_host_ports(const struct setup_cluster *s, size_t index)
 {
     for (size_t i = 0; i < setup_hosts_count(s) && !host_has(s, index, SETUP_SETTINGS); i++)
         index = i;
-    json_t *settings = setup_host_settings(s, index);
-    const struct setup_ports ports = setup_settings_ports(settings);
-    json_decref(settings);
-    return ports;
+    json_auto_t *settings = setup_host_settings(s, index);
+    return setup_settings_ports(settings);
 }
 
 bool setup_has_folder(const struct setup_cluster *s, size_t index)

@@ -8,6 +8,7 @@
 #include "broker/cli/setup/folders.h"
 #include "broker/cli/setup/settings.h"
 #include "broker/cli/setup/setup.h"
+#include "proto/cluster/field.h"
 #include "proto/kafka/acl.h"
 
 enum { NAMED_MAX = 5, CLOCK_TOLERANCE_MS = 2000 };
@@ -143,7 +144,7 @@ static bool lists_former_node(const struct doctor *d, const struct doctor_node *
  * source, because a running node shows the list that it started with. */
 static void check_lists(struct doctor *d)
 {
-    json_t *differences = setup_folders_compare(d->client->args, &d->cluster);
+    json_auto_t *differences = setup_folders_compare(d->client->args, &d->cluster);
     struct doctor_list outdated = {0};
     for (size_t i = 0; i < json_array_size(differences); i++) {
         const json_t *pair = json_array_get(differences, i);
@@ -165,7 +166,6 @@ static void check_lists(struct doctor *d)
                           SETUP_VOTERS_KEY " names a node that has left, on node%s %s",
                           CLI_PLURAL(outdated.count), doctor_list_text(&outdated));
     kb_buf_release(&outdated.text);
-    json_decref(differences);
 }
 
 static const Kvorum__StatusBroker *registration_of(const struct doctor *d, int32_t id)
@@ -212,7 +212,7 @@ static const char *rack_of(const struct doctor *d, const struct doctor_node *n)
 
 static void check_zones(struct doctor *d)
 {
-    json_t *voters_in = json_object();
+    json_auto_t *voters_in = json_object();
     const char *crowded = NULL;
     size_t without = 0;
     for (size_t i = 0; i < d->nodes_count; i++) {
@@ -239,7 +239,6 @@ static void check_zones(struct doctor *d)
     else
         setup_finding_add(d->findings, "zones", SETUP_OK, NULL,
                           "the quorum survives the loss of any zone");
-    json_decref(voters_in);
 }
 
 /* Each node has read its clock at some moment of the gathering. */
@@ -293,9 +292,8 @@ static bool is_anonymous_on(struct doctor *d, int32_t node_id)
 {
     Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
     struct cli_request call = {.node_id = node_id, .message = &request.base};
-    request.has_operation = request.has_resource_type = true;
-    request.operation = KW_ACL_DESCRIBE;
-    request.resource_type = KW_ACL_TOPIC;
+    KC_SET(&request, operation, KW_ACL_DESCRIBE);
+    KC_SET(&request, resource_type, KW_ACL_TOPIC);
     if (cli_client_call(d->client, d->arena, &call, 1) < 0)
         return false;
     const Kvorum__AclCheckResponse *response = call.response;

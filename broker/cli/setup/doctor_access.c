@@ -3,7 +3,7 @@
 #include "broker/cli/setup/doctor_private.h"
 #include "broker/tls/certificate.h"
 
-#define DAY_MS ((int64_t)86400000)
+constexpr int64_t DAY_MS = 86400000;
 
 static enum setup_result worse(enum setup_result a, enum setup_result b)
 {

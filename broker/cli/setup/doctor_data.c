@@ -2,6 +2,7 @@
 #include "broker/admin/report/bucket.h"
 #include "broker/cli/cmd/configs.h"
 #include "broker/cli/setup/doctor_private.h"
+#include "proto/base/scoped.h"
 
 enum { REPLICAS_MIN = 3, IN_SYNC_MIN = 2, TOPICS_PER_REQUEST = 500 };
 
@@ -74,14 +75,13 @@ static void judge_configs(struct doctor *d, const struct kw_metadata_response_to
     struct kw_describe_configs_request request = {.resources = resources, .resources_count = count};
     struct cli_request r = {
         .api_key = KW_API_DESCRIBE_CONFIGS, .request = &request, .node_id = CLI_ANY_NODE};
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     for (int32_t i = 0; i < count; i++)
         resources[i] = (struct kw_describe_configs_request_resource){
             .resource_type = CLI_CONFIG_TOPIC,
             .resource_name = topics[i].name,
             .configuration_keys = (struct kw_str *)keys,
             .configuration_keys_count = sizeof(keys) / sizeof(keys[0])};
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(d->client);
     const struct kw_describe_configs_response *got = cli_client_ask(d->client, &arena, &r) == 0
                                                          ? r.response
@@ -90,7 +90,6 @@ static void judge_configs(struct doctor *d, const struct kw_metadata_response_to
         all->unknown += (size_t)count;
     for (int32_t i = 0; got != NULL && got->results_count == count && i < count; i++)
         judge_topic(&got->results[i], all);
-    kb_arena_release(&arena);
 }
 
 static void judge_replication(const struct kw_metadata_response_topic *t, struct topics *all)
@@ -152,7 +151,7 @@ static void check_topics(struct doctor *d)
 
 static void check_backups(struct doctor *d)
 {
-    json_t *bucket = cli_bucket_json(&d->cluster);
+    json_auto_t *bucket = cli_bucket_json(&d->cluster);
     const json_t *last = json_object_get(bucket, "last_backup");
     long long interval_ms = cli_json_number(bucket, "backup_interval_ms");
     long long age_ms = cli_json_number(last, "age_ms");
@@ -184,7 +183,6 @@ static void check_backups(struct doctor *d)
                               : SETUP_OK,
                           see, "backups run every %s, and the last complete one is %s old",
                           CLI_DURATION_TEXT(interval_ms), CLI_DURATION_TEXT(age_ms));
-    json_decref(bucket);
 }
 
 void doctor_check_data(struct doctor *d)

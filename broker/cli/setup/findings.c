@@ -58,7 +58,7 @@ static void print_all(const struct cli_args *args, const json_t *findings, enum 
 void setup_findings_print(const struct cli_args *args, json_t *findings)
 {
     static const enum setup_result order[] = {SETUP_OK, SETUP_UNKNOWN, SETUP_WARNING, SETUP_FAILED};
-    json_t *counts = json_object();
+    json_auto_t *counts = json_object();
     int width = 0;
     for (size_t i = 0; i < json_array_size(findings); i++) {
         int size = (int)strlen(cli_json_text(json_array_get(findings, i), "check"));
@@ -78,5 +78,4 @@ void setup_findings_print(const struct cli_args *args, json_t *findings)
                   cli_json_number(counts, "failed"), cli_json_number(counts, "warning"),
                   CLI_PLURAL(cli_json_number(counts, "warning")),
                   cli_json_number(counts, "unknown"), cli_json_number(counts, "ok"));
-    json_decref(counts);
 }

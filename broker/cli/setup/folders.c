@@ -46,14 +46,13 @@ static bool is_member(const struct cli_cluster *c, size_t index)
 /* The first host without a folder that this host's list of voters names, or NULL. */
 static const char *listed_in_vain(const struct setup_cluster *s, size_t index)
 {
-    json_t *settings = setup_host_settings(s, index);
+    json_auto_t *settings = setup_host_settings(s, index);
     const char *host = NULL;
     for (size_t i = 0; host == NULL && i < setup_hosts_count(s); i++) {
         if (setup_voters_name(cli_json_text(settings, SETUP_VOTERS_KEY), (int32_t)i + 1) &&
             !setup_has_folder(s, i))
             host = setup_host(s, i);
     }
-    json_decref(settings);
     return host;
 }
 
@@ -104,7 +103,7 @@ static void compare(const struct setup_cluster *s, const struct cli_cluster *c, 
 static char *first_missing_file(const struct setup_cluster *s, size_t index)
 {
     static const char prefix[] = "/etc/kvorum/";
-    json_t *settings = setup_host_settings(s, index);
+    json_auto_t *settings = setup_host_settings(s, index);
     char *folder = setup_host_path(s, index, "");
     char *name = NULL;
     for (void *it = json_object_iter(settings); it != NULL && name == NULL;
@@ -118,7 +117,6 @@ static char *first_missing_file(const struct setup_cluster *s, size_t index)
             name = kb_free(name);
     }
     (void)kb_free(folder);
-    json_decref(settings);
     return name;
 }
 
@@ -164,7 +162,7 @@ static int advise(const struct cli_args *args, int code)
     if (code != CLI_OK || args->quiet || args->dry_run || args->cancel)
         return code;
     const bool has_directory = load_directory(args, &s);
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     if (has_directory && cli_cluster_probe(args, &c) == CLI_OK && c.controller_id >= 0 &&
         describes(&s, c.best))
         compare(&s, &c, list);
@@ -173,7 +171,6 @@ static int advise(const struct cli_args *args, int code)
         cli_print(stderr, "Note: %s. %s\n",
                   json_string_value(json_array_get(json_array_get(list, i), 0)),
                   json_string_value(json_array_get(json_array_get(list, i), 1)));
-    json_decref(list);
     cli_cluster_release(&c);
     setup_cluster_release(&s);
     return code;

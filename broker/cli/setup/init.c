@@ -16,6 +16,7 @@
 #include "broker/cli/setup/setup.h"
 #include "broker/cli/setup/template.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 #define IMAGE_CHARACTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-/:@"
 
@@ -284,7 +285,7 @@ static void set_host_values(struct init *x, size_t index)
 static void add_settings(struct init *x, size_t index, const char *folder)
 {
     const struct setup_members *m = &x->members;
-    struct kb_buf unedited = {0};
+    KB_SCOPED_BUF unedited = {0};
     size_t model = 0;
     while (model + 1 < m->count && m->at[model].text == NULL)
         model++;
@@ -303,7 +304,6 @@ static void add_settings(struct init *x, size_t index, const char *folder)
     setup_template_render("docker-compose.yml", x->values, file);
     setup_members_inherit_file(m, "docker-compose.yml", file, x->missing);
     (void)kb_free(path);
-    kb_buf_release(&unedited);
 }
 
 static void add_host(struct init *x, size_t index)
@@ -433,19 +433,18 @@ static void print_names(FILE *out, const char *sentence, const json_t *names)
 
 static void print_keys(FILE *out, const char *sentence, json_t *object)
 {
-    json_t *keys = json_array();
+    json_auto_t *keys = json_array();
     for (void *it = json_object_iter(object); it != NULL; it = json_object_iter_next(object, it))
         (void)json_array_append_new(keys, cli_text_json(json_object_iter_key(it)));
     print_names(out, sentence, keys);
-    json_decref(keys);
 }
 
 static void print_change(const struct init *x, const char *login)
 {
     const struct setup_members *m = &x->members;
     FILE *out = x->args->out;
-    json_t *restarts = json_array();
-    struct kb_buf ids = {0};
+    json_auto_t *restarts = json_array();
+    KB_SCOPED_BUF ids = {0};
     for (size_t i = 0; i < m->count; i++) {
         if (m->at[i].leaves)
             kb_buf_printf(&ids, " %zu", i + 1);
@@ -473,8 +472,6 @@ static void print_change(const struct init *x, const char *login)
         cli_say(x->args, "When the new nodes have started, run here:");
         cli_say(x->args, "  %s %s", "kvorum rebalance", login);
     }
-    kb_buf_release(&ids);
-    json_decref(restarts);
 }
 
 static void print_next_steps(const struct init *x)
@@ -506,12 +503,11 @@ static void print_next_steps(const struct init *x)
 
 static void warn_of_ca(const struct init *x)
 {
-    json_t *findings = json_array();
+    json_auto_t *findings = json_array();
     setup_ca_check_for_clients(&x->ca, x->cluster.dir, findings);
     for (size_t i = 0; i < json_array_size(findings); i++)
         cli_error("warning: %s. %s", cli_json_text(json_array_get(findings, i), "finding"),
                   cli_json_text(json_array_get(findings, i), "remedy"));
-    json_decref(findings);
 }
 
 static void warn(const struct init *x)

@@ -6,6 +6,7 @@
 #include "broker/admin/util/files.h"
 #include "broker/cli/setup/settings.h"
 #include "proto/base/address.h"
+#include "proto/base/scoped.h"
 
 #define SEPARATORS ", \t"
 
@@ -23,7 +24,7 @@ static size_t index_of(const struct setup_cluster *s, const json_t *name)
 static bool mark_leaving(struct setup_members *m, const char *list)
 {
     const struct setup_cluster *s = m->cluster;
-    json_t *names = json_array();
+    json_auto_t *names = json_array();
     bool ok = setup_names_add(names, list, false);
     if (ok && json_array_size(names) == 0) {
         cli_error("give --remove the name or address of a host");
@@ -39,7 +40,6 @@ static bool mark_leaving(struct setup_members *m, const char *list)
                       json_string_value(json_array_get(names, i)), s->dir);
     }
     m->removed = json_array_size(names);
-    json_decref(names);
     return ok;
 }
 
@@ -109,7 +109,7 @@ static size_t keep_voters(const struct setup_members *m, json_t *ret)
     size_t longest = 0;
     for (size_t i = 0; i < m->count; i++) {
         const char *at = cli_json_text(m->at[i].settings, SETUP_VOTERS_KEY);
-        json_t *kept = json_array();
+        json_auto_t *kept = json_array();
         size_t count = 0;
         for (; *(at += strspn(at, SEPARATORS)) != '\0'; at += strcspn(at, SEPARATORS), count++) {
             long id = strtol(at, NULL, 10);
@@ -119,20 +119,17 @@ static size_t keep_voters(const struct setup_members *m, json_t *ret)
         }
         if (count > longest && json_array_clear(ret) == 0 && json_array_extend(ret, kept) == 0)
             longest = count;
-        json_decref(kept);
     }
     return longest;
 }
 
 static char *join(const json_t *entries, size_t count)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     for (size_t i = 0; i < count; i++)
         kb_buf_printf(&text, "%s%s", i > 0 ? "," : "",
                       json_string_value(json_array_get(entries, i)));
-    char *list = kb_strndup(count > 0 ? (const char *)text.data : "", text.size);
-    kb_buf_release(&text);
-    return list;
+    return kb_strndup(count > 0 ? (const char *)text.data : "", text.size);
 }
 
 static void add_entry(json_t *entries, const char *prefix, const char *host, uint16_t port)
@@ -147,7 +144,7 @@ static void add_entry(json_t *entries, const char *prefix, const char *host, uin
  * own if their list names no existing node. */
 static char *list_voters(const struct setup_members *m)
 {
-    json_t *entries = json_array();
+    json_auto_t *entries = json_array();
     const size_t longest = keep_voters(m, entries);
     const size_t wanted = longest > 0 ? MAX(longest, SETUP_REPLICAS)
                                       : MAX((size_t)m->cluster->voters, SETUP_REPLICAS);
@@ -164,20 +161,17 @@ static char *list_voters(const struct setup_members *m)
     size_t count = json_array_size(entries);
     char *list = join(entries, count > 0 && count % 2 == 0 ? count - 1 : count);
     (void)kb_free(kept);
-    json_decref(entries);
     return list;
 }
 
 static char *list_bootstrap(const struct setup_members *m)
 {
-    json_t *entries = json_array();
+    json_auto_t *entries = json_array();
     for (size_t i = 0; i < m->count; i++) {
         if (has_role(&m->at[i], "broker"))
             add_entry(entries, "", setup_host(m->cluster, i), m->at[i].ports.client);
     }
-    char *list = join(entries, MIN(json_array_size(entries), SETUP_VOTERS_MAX));
-    json_decref(entries);
-    return list;
+    return join(entries, MIN(json_array_size(entries), SETUP_VOTERS_MAX));
 }
 
 bool setup_members_plan(struct setup_members *m, struct setup_cluster *s,

@@ -11,6 +11,7 @@
 #include "broker/cli/setup/members.h"
 #include "broker/cli/setup/settings.h"
 #include "proto/base/address.h"
+#include "proto/base/scoped.h"
 
 #define USERS_PATH "/etc/kvorum/" SETUP_FIRST_USERS
 #define BEFORE_ADDRESS "=,\"' \t"
@@ -41,7 +42,7 @@ static void replace_file(struct setup_output *o, const char *name, const char *t
 
 static void update_keys(const struct setup_members *m, char **text)
 {
-    json_t *old = setup_settings_parse(*text);
+    json_auto_t *old = setup_settings_parse(*text);
     const char *replicas = cli_json_text(old, SETUP_REPLICAS_KEY);
     if (json_object_get(old, SETUP_VOTERS_KEY) != NULL &&
         strcmp(cli_json_text(old, SETUP_VOTERS_KEY), m->voters) != 0)
@@ -49,7 +50,6 @@ static void update_keys(const struct setup_members *m, char **text)
     if (m->before < SETUP_REPLICAS && m->after >= SETUP_REPLICAS &&
         (*replicas == '\0' || strcmp(replicas, "1") == 0))
         setup_settings_set(text, SETUP_REPLICAS_KEY, "3");
-    json_decref(old);
 }
 
 /* Updates the files of a host that stays. Each listed voter needs first-users, because any of them
@@ -121,9 +121,9 @@ void setup_members_inherit(const struct setup_members *m, const char *unedited, 
     if (model == m->at + m->count)
         return;
     char *text = kb_strndup((const char *)settings->data, settings->size);
-    json_t *own = setup_settings_parse(text);
-    json_t *generated = setup_settings_parse(unedited);
-    json_t *keys = json_object();
+    json_auto_t *own = setup_settings_parse(text);
+    json_auto_t *generated = setup_settings_parse(unedited);
+    json_auto_t *keys = json_object();
     (void)kb_free(text);
     text = kb_strdup(model->text);
     update_keys(m, &text);
@@ -142,9 +142,6 @@ void setup_members_inherit(const struct setup_members *m, const char *unedited, 
     }
     setup_settings_set(&text, SETUP_USERS_KEY, has_users ? USERS_PATH : NULL);
     take_rest(settings, text);
-    json_decref(keys);
-    json_decref(generated);
-    json_decref(own);
     (void)kb_free(text);
 }
 
@@ -258,7 +255,7 @@ bool setup_members_list_is_outdated(const struct setup_members *m, const char *t
 static bool update_client_file(const struct setup_members *m, const char *name,
                                struct setup_output *o, json_t *outdated)
 {
-    struct kb_buf to = {0};
+    KB_SCOPED_BUF to = {0};
     char *text = read_if_present(o->dir, name);
     if (text == NULL)
         return !setup_exists(o->dir, name);
@@ -277,7 +274,6 @@ static bool update_client_file(const struct setup_members *m, const char *name,
         replace_file(o, name, (const char *)to.data);
     if (to.size > 0 && setup_members_list_is_outdated(m, (const char *)to.data))
         (void)json_array_append_new(outdated, cli_text_json(name));
-    kb_buf_release(&to);
     (void)kb_free(text);
     return true;
 }

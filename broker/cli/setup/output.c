@@ -88,7 +88,7 @@ int setup_output_write(struct setup_output *o, const struct cli_args *args)
 bool setup_output_report(const struct setup_output *o, const struct cli_args *args,
                          const char *infinitive, const char *verb, const char *text)
 {
-    json_t *paths = json_array();
+    json_auto_t *paths = json_array();
     for (size_t i = 0; i < o->count; i++)
         (void)json_array_append_new(paths, cli_text_json(o->files[i].path));
     if (args->dry_run) {
@@ -100,7 +100,6 @@ bool setup_output_report(const struct setup_output *o, const struct cli_args *ar
     } else {
         cli_say(args, "%s %s", verb, text);
     }
-    json_decref(paths);
     return !args->dry_run && !args->json;
 }
 

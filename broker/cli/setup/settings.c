@@ -7,6 +7,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
 #include "proto/base/properties.h"
+#include "proto/base/scoped.h"
 
 static int on_setting(void *arg, const char *key, const char *value, unsigned line)
 {
@@ -47,19 +48,18 @@ static size_t logical_line_size(const char *at)
 void setup_settings_set(char **text, const char *key, const char *value)
 {
     const char *newline = strstr(*text, "\r\n") != NULL ? "\r\n" : "\n";
-    struct kb_buf to = {0};
+    KB_SCOPED_BUF to = {0};
     bool is_due = value != NULL;
     for (const char *at = *text; *at != '\0';) {
         size_t size = logical_line_size(at);
         size_t whole = size + (strncmp(at + size, "\r\n", 2) == 0 ? 2 : at[size] != '\0');
-        json_t *line = parse(at, size);
+        json_auto_t *line = parse(at, size);
         if (json_object_get(line, key) == NULL) {
             kb_buf_append(&to, at, whole);
         } else if (is_due) {
             kb_buf_printf(&to, "%s=%s%s", key, value, newline);
             is_due = false;
         }
-        json_decref(line);
         at += whole;
     }
     if (is_due) {
@@ -68,7 +68,6 @@ void setup_settings_set(char **text, const char *key, const char *value)
     }
     (void)kb_free(*text);
     *text = kb_strndup(to.size > 0 ? (const char *)to.data : "", to.size);
-    kb_buf_release(&to);
 }
 
 static bool same_value(const json_t *a, const json_t *b, const char *key)
@@ -81,9 +80,9 @@ static bool same_value(const json_t *a, const json_t *b, const char *key)
 char *setup_settings_merge(const char *base, const char *edited, const char *next)
 {
     static const char *const keys[] = {SETUP_VOTERS_KEY, SETUP_REPLICAS_KEY, SETUP_USERS_KEY};
-    json_t *before = setup_settings_parse(base);
-    json_t *mine = setup_settings_parse(edited);
-    json_t *theirs = setup_settings_parse(next);
+    json_auto_t *before = setup_settings_parse(base);
+    json_auto_t *mine = setup_settings_parse(edited);
+    json_auto_t *theirs = setup_settings_parse(next);
     char *merged = kb_strdup(edited);
     bool agree = true;
     for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++) {
@@ -96,9 +95,6 @@ char *setup_settings_merge(const char *base, const char *edited, const char *nex
         (void)json_object_del(theirs, keys[i]);
     }
     agree = agree && json_equal(before, theirs);
-    json_decref(before);
-    json_decref(mine);
-    json_decref(theirs);
     return agree ? merged : kb_free(merged);
 }
 

@@ -43,7 +43,7 @@ static void submit(struct http_listener *l, struct evhttp_request *rq, json_t *q
     size_t size = evbuffer_get_length(body);
     const char *text = (const char *)evbuffer_pullup(body, -1);
     char *why = NULL;
-    json_t *change = http_change_parse(text, size, &why);
+    json_auto_t *change = http_change_parse(text, size, &why);
     if (change == NULL) {
         http_reply_error(rq, HTTP_STATUS_BAD_REQUEST, why);
     } else if (is_repeat(&l->changes, json_object_get(change, "id"))) {
@@ -54,7 +54,6 @@ static void submit(struct http_listener *l, struct evhttp_request *rq, json_t *q
         (void)json_object_set(query, "change", change);
         http_job_submit(l, rq, json_incref(query));
     }
-    json_decref(change);
     (void)kb_free(why);
 }
 
@@ -75,21 +74,18 @@ void http_change_route(struct http_listener *l, struct evhttp_request *rq, const
         http_reply_error(rq, HTTP_STATUS_FORBIDDEN, refusal);
         return;
     }
-    json_t *query = http_query_new(l, rq, HTTP_CHANGE_PATH);
+    json_auto_t *query = http_query_new(l, rq, HTTP_CHANGE_PATH);
     if (query != NULL)
         submit(l, rq, query);
-    json_decref(query);
 }
 
 static bool is_partial(struct evbuffer *body)
 {
     size_t size = body != NULL ? evbuffer_get_length(body) : 0;
-    json_t *response = size > 0 ? json_loadb((const char *)evbuffer_pullup(body, -1), size,
-                                             JSON_ALLOW_NUL, NULL)
-                                : NULL;
-    bool partial = json_object_get(response, "partial") != NULL;
-    json_decref(response);
-    return partial;
+    json_auto_t *response = size > 0 ? json_loadb((const char *)evbuffer_pullup(body, -1), size,
+                                                  JSON_ALLOW_NUL, NULL)
+                                     : NULL;
+    return json_object_get(response, "partial") != NULL;
 }
 
 void http_change_log(const struct http_listener *l, const json_t *query, enum http_status status,

@@ -7,6 +7,7 @@
 
 #include "broker/tls/certificate.h"
 #include "proto/base/mem.h"
+#include "proto/base/scoped.h"
 #include "proto/sasl/jwt.h"
 
 static bool parse(const char *text, struct srv_url *ret)
@@ -122,7 +123,7 @@ char *http_login_user(const json_t *login, const struct ks_jwt_policy *tokens)
     const char *token = json_string_value(json_object_get(login, "token"));
     const char *user = json_string_value(json_object_get(login, "user"));
     struct kb_view rest = kb_view_str(token != NULL ? token : "");
-    struct kb_buf payload = {0};
+    KB_SCOPED_BUF payload = {0};
     json_t *claims = NULL;
     (void)ks_next_field(&rest, '.');
     if (rest.size > 0 && kb_base64_decode(KB_BASE64_URL, ks_next_field(&rest, '.'), &payload))
@@ -132,7 +133,6 @@ char *http_login_user(const json_t *login, const struct ks_jwt_policy *tokens)
         user = json_string_value(json_object_get(claims, ks_jwt_user_claim(tokens, claims)));
     char *name = kb_strdup(user != NULL ? user : "");
     json_decref(claims);
-    kb_buf_release(&payload);
     return name;
 }
 

@@ -11,6 +11,7 @@
 #include "broker/features/registry/lookup.h"
 #include "broker/server/base/mailbox.h"
 #include "broker/server/env.h"
+#include "proto/base/scoped.h"
 #include "proto/cluster/unpack.h"
 
 enum { ARENA_BYTES = 16 * NODE_LOOKUP_BYTES_MAX, VALID_LOGINS_MAX = 4096 };
@@ -199,8 +200,7 @@ static void on_response(void *owner, void *lookup, int64_t unused)
 {
     struct lookup *k = lookup;
     ProtobufCMessage *message = NULL;
-    struct kb_arena arena;
-    kb_arena_init(&arena, ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(ARENA_BYTES);
     if (k->response.size > 0)
         (void)kc_unpack(&kvorum__registry_response__descriptor, &arena,
                         kb_view_of(k->response.data, k->response.size), NODE_LOOKUP_BYTES_MAX,
@@ -223,7 +223,6 @@ static void on_response(void *owner, void *lookup, int64_t unused)
     } else {
         become_job(NULL, k, 0);
     }
-    kb_arena_release(&arena);
 }
 
 /* ---- asking the leader ---- */
@@ -375,8 +374,7 @@ void http_lookups_expire(struct http_lookups *all, uint64_t now_ms)
 static struct lookup *lookup_new(struct http_lookups *all, struct evhttp_request *rq, json_t *query)
 {
     const struct http_registry_request request = http_registry_request_of(query);
-    struct kb_arena arena;
-    kb_arena_init(&arena, ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(ARENA_BYTES);
     struct http_registry_basis basis = http_registry_basis(&request, &arena);
     struct lookup *k = kb_new(struct lookup);
     *k =
@@ -391,7 +389,6 @@ static struct lookup *lookup_new(struct http_lookups *all, struct evhttp_request
     k->request = digest_of(json_pack("[s, s, O, b]", request.method, request.path,
                                      json_object_get(query, "params"), request.from_java),
                            kb_view_str(request.body));
-    kb_arena_release(&arena);
     LIST_INSERT_HEAD(&all->list, k, entries);
     all->count++;
     return k;

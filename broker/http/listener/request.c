@@ -63,10 +63,12 @@ static json_t *visitor_of(const struct http_listener *l, struct evhttp_request *
 json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq, const char *path)
 {
     const char *offered = l->config->http.mechanisms;
-    json_t *params = http_parse_params(evhttp_uri_get_query(evhttp_request_get_evhttp_uri(rq)));
-    json_t *login = offered != NULL ? http_parse_authorization(http_header(rq, "Authorization"))
-                                    : NULL;
-    json_t *text = json_string(path);
+    json_auto_t *params =
+        http_parse_params(evhttp_uri_get_query(evhttp_request_get_evhttp_uri(rq)));
+    json_auto_t *login = offered != NULL
+                             ? http_parse_authorization(http_header(rq, "Authorization"))
+                             : NULL;
+    json_auto_t *text = json_string(path);
     if (l->site == &http_console_site)
         http_login_take_name(login, json_string_value(json_object_get(params, "login_name")));
     json_t *query = NULL;
@@ -86,8 +88,5 @@ json_t *http_query_new(const struct http_listener *l, struct evhttp_request *rq,
                           l->config->controller_only);
     if (query != NULL && l->site == &http_console_site)
         (void)json_object_set_new(query, "id_tokens", json_true());
-    json_decref(text);
-    json_decref(params);
-    json_decref(login);
     return query;
 }

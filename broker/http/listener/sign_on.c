@@ -56,7 +56,7 @@ static json_t *provider_json(const struct srv_config *c)
 static json_t *grant_of(struct evbuffer *body)
 {
     (void)evbuffer_add(body, "", 1);
-    json_t *form = http_parse_params((const char *)evbuffer_pullup(body, -1));
+    json_auto_t *form = http_parse_params((const char *)evbuffer_pullup(body, -1));
     const char *type = json_string_value(json_object_get(form, "grant_type"));
     json_t *grant = NULL;
     if (type != NULL && strcmp(type, "refresh_token") == 0)
@@ -68,13 +68,12 @@ static json_t *grant_of(struct evbuffer *body)
                           json_object_get(form, "code"), "code_verifier",
                           json_object_get(form, "code_verifier"), "redirect_uri",
                           json_object_get(form, "redirect_uri"));
-    json_decref(form);
     return grant;
 }
 
 void http_sign_on_route(struct http_listener *l, struct evhttp_request *rq, const char *refusal)
 {
-    json_t *grant = grant_of(evhttp_request_get_input_buffer(rq));
+    json_auto_t *grant = grant_of(evhttp_request_get_input_buffer(rq));
     if (refusal != NULL)
         http_reply_error(rq, HTTP_STATUS_FORBIDDEN, refusal);
     else if (l->config->http.oidc_client_id == NULL || !has_secret(l->config))
@@ -88,5 +87,4 @@ void http_sign_on_route(struct http_listener *l, struct evhttp_request *rq, cons
                         json_pack("{s:s, s:O, s:o?, s:I}", "path", HTTP_GRANT_PATH, "grant", grant,
                                   "provider", provider_json(l->config), "memory_bytes",
                                   (json_int_t)l->limits.memory_bytes));
-    json_decref(grant);
 }

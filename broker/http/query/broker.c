@@ -1,6 +1,7 @@
 /* What the overview does not tell about one node: its listeners and replicas. */
 #include "broker/admin/report/conditions.h"
 #include "broker/http/query/private.h"
+#include "proto/base/scoped.h"
 
 /* A broker that hangs must not cost the page what the others know about it. */
 enum { LOG_DIRS_WAIT_MS = 2500 };
@@ -98,15 +99,13 @@ static void ask_for_sizes(struct cli_client *c, int32_t id, const json_t *replic
     const struct kw_describe_log_dirs_request request = {.topics_count = -1};
     struct cli_request r = {
         .node_id = id, .api_key = KW_API_DESCRIBE_LOG_DIRS, .request = &request};
-    struct kb_arena arena;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     c->deadline_ms = cli_now_ms() + LOG_DIRS_WAIT_MS;
     if (cli_client_knows(c, id))
         (void)cli_client_call(c, &arena, &r, 1);
     const struct kw_describe_log_dirs_response *got = r.response;
     for (int32_t i = 0; got != NULL && i < got->results_count; i++)
         note_sizes(&got->results[i], replicas);
-    kb_arena_release(&arena);
 }
 
 static int add_replicas(const struct cli_args *args, const struct cli_cluster *cluster, int32_t id,
@@ -117,14 +116,13 @@ static int add_replicas(const struct cli_args *args, const struct cli_cluster *c
     if (r == CLI_OK)
         r = cli_refresh_for(&c, "cannot list the replicas", NULL, 0);
     if (r == CLI_OK) {
-        json_t *replicas = assigned_replicas(cluster, c.metadata, id);
+        json_auto_t *replicas = assigned_replicas(cluster, c.metadata, id);
         json_t *list = json_array();
         ask_for_sizes(&c, id, replicas);
         for (void *at = json_object_iter(replicas); at != NULL;
              at = json_object_iter_next(replicas, at))
             (void)json_array_append(list, json_object_iter_value(at));
         (void)json_object_set_new(to, "replicas", list);
-        json_decref(replicas);
     }
     cli_client_release(&c);
     return r;
@@ -138,11 +136,11 @@ static int describe(const struct cli_args *args, const struct cli_cluster *c, in
         return CLI_NOT_FOUND;
     }
     const Kvorum__StatusBroker *b = http_registration(c, id);
-    json_t *o = json_pack("{s:i, s:o}", "node_id", id, "listeners", listeners_json(b, n->status));
+    json_auto_t *o = json_pack("{s:i, s:o}", "node_id", id, "listeners",
+                               listeners_json(b, n->status));
     int r = add_replicas(args, c, id, o);
     if (r == CLI_OK)
         cli_json_print(args, json_incref(o));
-    json_decref(o);
     return r;
 }
 

@@ -7,6 +7,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/mem.h"
 #include "proto/base/quote.h"
+#include "proto/base/scoped.h"
 
 enum { OPTIONS_MAX = 9, VALUES_MAX = 64, PASSWORD_BYTES_MAX = 4096 };
 
@@ -205,13 +206,11 @@ static bool is_password(const json_t *password)
 
 static char *list_commands(void)
 {
-    struct kb_buf names = {0};
+    KB_SCOPED_BUF names = {0};
     for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
         kb_buf_printf(&names, "%s%s", i > 0 ? ", " : "", commands[i].name);
-    char *text = kb_asprintf("\"command\" must be one of: %.*s", (int)names.size,
-                             (const char *)names.data);
-    kb_buf_release(&names);
-    return text;
+    return kb_asprintf("\"command\" must be one of: %.*s", (int)names.size,
+                       (const char *)names.data);
 }
 
 static char *check(json_t *change)
@@ -346,8 +345,8 @@ char *http_change_summary(const json_t *change)
 {
     const struct command *c = command_of(change);
     const json_t *operands = json_object_get(change, "operands");
-    struct kb_buf target = {0};
-    struct kb_buf details = {0};
+    KB_SCOPED_BUF target = {0};
+    KB_SCOPED_BUF details = {0};
     KB_ASSERT(c != NULL);
     for (size_t i = 0; i < json_array_size(operands); i++)
         add_logged(i < c->targets ? &target : &details, " ", value_at(operands, i),
@@ -361,10 +360,7 @@ char *http_change_summary(const json_t *change)
                 add_logged(&details, "=", value_at(value, k), o->logged);
         }
     }
-    char *text = kb_asprintf("command=\"%s\" target=%s details=%s", c->name,
-                             KB_QUOTE_BYTES((const char *)target.data, target.size),
-                             KB_QUOTE_BYTES((const char *)details.data, details.size));
-    kb_buf_release(&target);
-    kb_buf_release(&details);
-    return text;
+    return kb_asprintf("command=\"%s\" target=%s details=%s", c->name,
+                       KB_QUOTE_BYTES((const char *)target.data, target.size),
+                       KB_QUOTE_BYTES((const char *)details.data, details.size));
 }

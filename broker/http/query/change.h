@@ -2,7 +2,6 @@
 #define HTTP_CHANGE_H
 
 #include <jansson.h>
-#include <stdbool.h>
 
 /* A change that a visitor asks for: one of a few admin commands, with its options and operands.
  *

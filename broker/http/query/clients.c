@@ -23,12 +23,11 @@ int http_query_clients(const struct cli_args *args, const json_t *params)
     if (!read_query(params, &q))
         return CLI_USAGE;
     int r = cli_client_nodes_find(args, &nodes);
-    json_t *report = r == CLI_OK ? cli_clients_report(&nodes, &q, PATIENCE_MS) : NULL;
+    json_auto_t *report = r == CLI_OK ? cli_clients_report(&nodes, &q, PATIENCE_MS) : NULL;
     if (r == CLI_OK && nodes.denied)
         r = cli_client_nodes_check(&nodes, CLI_CLIENTS_MISSING);
     if (r == CLI_OK)
         cli_json_print(args, json_incref(report));
-    json_decref(report);
     cli_client_nodes_release(&nodes);
     return r;
 }

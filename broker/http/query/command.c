@@ -7,6 +7,7 @@
 #include "broker/http/query/change.h"
 #include "broker/http/query/private.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 static struct cli_expectation expectation_of(const json_t *expect, struct kb_arena *arena)
 {
@@ -28,14 +29,13 @@ static struct cli_expectation expectation_of(const json_t *expect, struct kb_are
 static int run_as(const struct cli_args *query, const json_t *change, int argc, char *const *argv)
 {
     struct cli_args args;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int words = 0;
     const struct cli_command *c = cli_command_find(argc, argv, &words);
     KB_ASSERT(c != NULL);
     int code = cli_args_parse(c, argc - words + 1, argv + words - 1, &args);
     if (code != CLI_OK)
         return code;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_command_convert_units(c, &args, &arena);
     args.expected = expectation_of(json_object_get(change, "expect"), &arena);
     args.access.new_password = http_param(change, "password");
@@ -47,14 +47,12 @@ static int run_as(const struct cli_args *query, const json_t *change, int argc, 
     args.timeout_ms = query->timeout_ms;
     cli_args_mark(&args, CLI_AT(bootstrap));
     cli_args_mark(&args, CLI_AT(timeout_ms));
-    code = cli_command_run(c, &args);
-    kb_arena_release(&arena);
-    return code;
+    return cli_command_run(c, &args);
 }
 
 static int run(const struct cli_args *args, const json_t *change, bool plan)
 {
-    json_t *words = http_change_words(change, plan);
+    json_auto_t *words = http_change_words(change, plan);
     size_t count = json_array_size(words);
     char **argv = kb_new_array(char *, count + 1);
     int code = CLI_USAGE;
@@ -68,7 +66,6 @@ static int run(const struct cli_args *args, const json_t *change, bool plan)
     for (size_t i = 0; i < count; i++)
         (void)kb_free(argv[i]);
     (void)kb_free(argv);
-    json_decref(words);
     return code;
 }
 
@@ -78,23 +75,21 @@ static int capture(const struct cli_args *args, const json_t *change, bool plan,
                    json_t **ret_report)
 {
     struct cli_args captured = *args;
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     captured.out = cli_capture(&text);
     int code = run(&captured, change, plan);
     (void)fclose(captured.out);
     json_t *report = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, NULL);
     *ret_report = report != NULL ? report : json_object();
-    kb_buf_release(&text);
     return code;
 }
 
 /* Prints the body, with the command's warnings added. Takes ownership of the body. */
 static void print_with_warnings(const struct cli_args *args, json_t *body)
 {
-    json_t *warnings = http_messages(true);
+    json_auto_t *warnings = http_messages(true);
     if (json_array_size(warnings) > 0)
         (void)json_object_set(body, "warnings", warnings);
-    json_decref(warnings);
     cli_json_print(args, body);
 }
 

@@ -17,7 +17,7 @@ void http_metric_single(FILE *out, const char *name, const char *type, const cha
 char *http_metric_label(const char *name, struct kw_str value)
 {
     struct kb_buf label = {0};
-    json_t *valid = cli_str_json(value); /* one invalid UTF-8 sequence would fail the scrape */
+    json_auto_t *valid = cli_str_json(value); /* one invalid UTF-8 sequence would fail the scrape */
     const char *text = json_string_value(valid);
     kb_buf_printf(&label, "%s=\"", name);
     for (size_t i = 0; i < json_string_length(valid); i++) {
@@ -32,7 +32,6 @@ char *http_metric_label(const char *name, struct kw_str value)
             kb_buf_append(&label, &c, 1);
     }
     kb_buf_append(&label, "\"", 2);
-    json_decref(valid);
     return (char *)label.data;
 }
 

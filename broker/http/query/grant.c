@@ -5,6 +5,7 @@
 #include "broker/http/query/private.h"
 #include "broker/http/query/query.h"
 #include "broker/tls/fetch.h"
+#include "proto/base/scoped.h"
 
 enum { BYTES_MAX = 256 << 10, TIMEOUT_S = 6 }; /* two requests fit into a query's time */
 
@@ -18,7 +19,7 @@ static const char *find_option(const void *options, const char *name)
 /* *ret is the new body if that is JSON, also after a failure. */
 static char *call(const json_t *provider, struct tls_fetch fetch, json_t **ret)
 {
-    struct kb_buf body = {0};
+    KB_SCOPED_BUF body = {0};
     fetch.tls = tls_settings_of(find_option, json_object_get(provider, "tls"));
     fetch.bytes_max = BYTES_MAX;
     fetch.timeout_s = TIMEOUT_S;
@@ -29,7 +30,6 @@ static char *call(const json_t *provider, struct tls_fetch fetch, json_t **ret)
         why = kb_asprintf("the node cannot use the identity provider at %s: %s", fetch.url,
                           cause != NULL ? cause : "the response is not JSON");
     (void)kb_free(cause);
-    kb_buf_release(&body);
     return why;
 }
 
@@ -76,7 +76,7 @@ static void add_field(struct kb_buf *form, const json_t *from, const char *name)
 static char *redeem(const json_t *provider, const json_t *metadata, json_t *grant, json_t **ret)
 {
     struct kb_buf form = {0};
-    struct kb_buf authorization = {0};
+    KB_SCOPED_BUF authorization = {0};
     long status = 0;
     for (void *at = json_object_iter(grant); at != NULL; at = json_object_iter_next(grant, at))
         add_field(&form, grant, json_object_iter_key(at));
@@ -93,7 +93,6 @@ static char *redeem(const json_t *provider, const json_t *metadata, json_t *gran
                                     .ret_status = &status};
     char *why = call(provider, fetch, ret);
     kb_buf_release(&form);
-    kb_buf_release(&authorization);
     bool refused = status >= HTTP_STATUS_BAD_REQUEST && status <= HTTP_STATUS_FORBIDDEN &&
                    http_param(*ret, "error") != NULL;
     return refused ? kb_free(why) : why;
@@ -126,13 +125,12 @@ void http_grant_respond(const json_t *request)
     char *why = discover(provider, &metadata);
     if (why == NULL)
         why = redeem(provider, metadata, json_object_get(request, "grant"), &response);
-    json_t *body = why != NULL ? json_pack("{s:o}", "error", cli_text_json(why))
-                               : for_browser(provider, response);
+    json_auto_t *body = why != NULL ? json_pack("{s:o}", "error", cli_text_json(why))
+                                    : for_browser(provider, response);
     enum http_status status = http_param(body, "error") != NULL ? HTTP_STATUS_BAD_REQUEST
                                                                 : HTTP_STATUS_OK;
     (void)printf("%d", why != NULL ? HTTP_STATUS_UNAVAILABLE : status);
     (void)json_dumpf(body, stdout, JSON_COMPACT);
-    json_decref(body);
     json_decref(response);
     json_decref(metadata);
     (void)kb_free(why);

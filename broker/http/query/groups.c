@@ -4,6 +4,7 @@
 #include <sys/resource.h>
 
 #include "broker/admin/report/broadcast.h"
+#include "proto/base/scoped.h"
 
 enum {
     LOAD_GROUPS = 200,
@@ -145,7 +146,7 @@ static void init_request(struct kw_list_groups_request *request, struct kw_str s
  * is held at a time. */
 static void list_at(struct walk *w, int32_t node_id, bool have_members)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct kw_list_groups_request request;
     struct kw_str states[BUSY_STATES];
     struct cli_request r = {.node_id = w->client->metadata != NULL ? node_id : CLI_ANY_NODE,
@@ -154,11 +155,9 @@ static void list_at(struct walk *w, int32_t node_id, bool have_members)
     if (!goes_on(w))
         return;
     init_request(&request, states, have_members);
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     (void)cli_client_call(w->client, &arena, &r, 1);
     w->ended = r.result < 0 && w->client->metadata == NULL;
     take_listing(w, node_id, r.result == 0 ? r.response : NULL, have_members);
-    kb_arena_release(&arena);
 }
 
 static struct walk begin(struct cli_client *c, struct http_groups *groups)
@@ -194,7 +193,7 @@ static int16_t list_error(const void *response)
 
 int http_groups_visit_all(struct cli_client *c, struct http_groups *groups)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct kw_list_groups_request request;
     struct kw_str states[BUSY_STATES];
     struct cli_broadcast b = {.things = "groups",
@@ -202,7 +201,6 @@ int http_groups_visit_all(struct cli_client *c, struct http_groups *groups)
                               .error_of = list_error};
     bool listed = false;
     init_request(&request, states, true);
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     int r = cli_broadcast(c, &arena, &b);
     struct walk w = begin(c, groups);
     for (size_t i = 0; i < b.count; i++)
@@ -213,7 +211,6 @@ int http_groups_visit_all(struct cli_client *c, struct http_groups *groups)
             list_at(&w, b.calls[i].node_id, false);
     }
     end(&w);
-    kb_arena_release(&arena);
     return listed ? CLI_OK : r;
 }
 

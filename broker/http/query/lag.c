@@ -48,11 +48,10 @@ static bool add_group(void *arg, const struct cli_group *g)
     l->is_full = l->bytes > http_groups_text_bytes_max();
     if (l->is_full)
         return false;
-    json_t *group = group_json(g);
+    json_auto_t *group = group_json(g);
     kb_array_reserve(l->entries, l->count, l->capacity);
     l->entries[l->count] = (struct entry){kb_strdup(g->name), json_dumps(group, JSON_COMPACT)};
     l->bytes += strlen(l->entries[l->count++].text);
-    json_decref(group);
     return true;
 }
 

@@ -2,6 +2,8 @@
 #include "broker/admin/client/calls.h"
 #include "broker/admin/client/security.h"
 #include "broker/http/query/private.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 #include "proto/sasl/server.h"
 
 /* The brokers then apply host ACLs to the browser's address instead of this node's. */
@@ -9,8 +11,7 @@ static void introduce(const json_t *visitor, struct cli_security *security)
 {
     Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
     Kvorum__StatusVisitor v = KVORUM__STATUS_VISITOR__INIT;
-    v.has_node_id = true;
-    v.node_id = (int32_t)json_integer_value(json_object_get(visitor, "node_id"));
+    KC_SET(&v, node_id, (int32_t)json_integer_value(json_object_get(visitor, "node_id")));
     v.host = kc_str(http_param(visitor, "host"));
     v.signature = kc_str(http_param(visitor, "signature"));
     request.visitor = &v;
@@ -94,13 +95,10 @@ int http_check_login(const struct cli_args *args)
 {
     const Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
     const Kvorum__StatusResponse *response = NULL;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     if (!cli_security_has_sasl(args->security))
         return CLI_OK;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
-    int code = http_local_status(args, &request, &arena, &response);
-    kb_arena_release(&arena);
-    return code;
+    return http_local_status(args, &request, &arena, &response);
 }
 
 int http_query_login(const struct cli_args *args, const json_t *params)

@@ -6,6 +6,7 @@
 #include <sys/param.h>
 
 #include "broker/http/query/reader.h"
+#include "proto/base/scoped.h"
 
 enum { WAIT_MS = 3000, GROWTH = 4 };
 
@@ -51,17 +52,15 @@ static bool add_stamp(void *arg, const struct kw_record *record)
 /* Returns the offset that the fetch has reached. */
 static int64_t scan_fetch(struct scan *s, struct http_fetch *f)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct kw_batch b;
     int64_t position = f->offset;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     http_reader_fetch(s->reader, &arena, f, 1);
     while (position < s->end && kw_batches_next(&f->batches, &b) == KW_BATCHES_ONE) {
         if (kw_batch_last_offset(&b) >= position && b.base_offset < s->end)
             http_reader_decode(s->reader, f->partition, &b, add_stamp, s);
         position = MAX(position, kw_batch_last_offset(&b) + 1);
     }
-    kb_arena_release(&arena);
     return position;
 }
 

@@ -28,9 +28,7 @@ json_t *http_messages(bool warnings)
 
 json_t *http_error_json(void)
 {
-    json_t *errors = http_messages(false);
+    json_auto_t *errors = http_messages(false);
     const char *first = json_string_value(json_array_get(errors, 0));
-    json_t *o = json_pack("{s:s}", "error", first != NULL ? first : "the query failed");
-    json_decref(errors);
-    return o;
+    return json_pack("{s:s}", "error", first != NULL ? first : "the query failed");
 }

@@ -11,6 +11,8 @@
 #include "broker/http/query/exposition.h"
 #include "broker/http/query/private.h"
 #include "broker/tls/certificate.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/space.h"
 #include "proto/cluster/status.h"
 
@@ -578,13 +580,12 @@ int http_query_metrics(const struct cli_args *args, const json_t *params)
 {
     Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
     const Kvorum__StatusResponse *s = NULL;
-    struct kb_arena arena;
-    request.has_metrics = request.has_topic_metrics = request.has_log_metrics = true;
-    request.metrics = request.topic_metrics = request.log_metrics = true;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
+    KC_SET(&request, metrics, true);
+    KC_SET(&request, topic_metrics, true);
+    KC_SET(&request, log_metrics, true);
     int r = http_local_status(args, &request, &arena, &s);
     if (r == CLI_OK)
         r = print_all(args, s, !kw_str_is(kw_str_of(http_param(params, "partitions")), "false"));
-    kb_arena_release(&arena);
     return r;
 }

@@ -8,6 +8,7 @@
 #include "broker/admin/client/aborted.h"
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
+#include "proto/base/scoped.h"
 
 enum { TIME_MS = 1000, FETCH_BYTES = 256 << 10, MARKER_BYTES_MAX = 1 << 10 };
 
@@ -155,12 +156,11 @@ static void take_marker(const struct partition *p, const struct kw_batch *b)
 
 static void decide_unstable(struct partition *p)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct http_fetch f;
     struct kw_batch b;
     struct record *unseen = p->first;
     int64_t position = 0;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     const struct kw_describe_producers_response_partition *producers =
         describe_producers(p->reader, &arena, p->first->partition);
     while (next_undecided(p) != NULL) {
@@ -187,7 +187,6 @@ static void decide_unstable(struct partition *p)
         if (position == f.offset)
             break;
     }
-    kb_arena_release(&arena);
 }
 
 /* ---- all partitions ---- */
@@ -230,7 +229,7 @@ void http_reader_find_outcomes(struct http_reader *rd, const json_t *records)
 
 static int print_outcomes(struct http_reader *rd, const char *at)
 {
-    json_t *records = json_array();
+    json_auto_t *records = json_array();
     int64_t partition = 0;
     int64_t offset = 0;
     bool ok = at != NULL;
@@ -248,7 +247,6 @@ static int print_outcomes(struct http_reader *rd, const char *at)
         cli_error("\"records\" must be a list of up to %d PARTITION:OFFSET, such as 0:120,1:98",
                   HTTP_RECORDS_MAX);
     }
-    json_decref(records);
     return ok ? CLI_OK : CLI_USAGE;
 }
 

@@ -8,6 +8,7 @@
 #include "proto/base/bytes.h"
 #include "proto/base/err.h"
 #include "proto/base/mem.h"
+#include "proto/base/scoped.h"
 
 static bool read_number(const char **at, int64_t *ret)
 {
@@ -81,7 +82,7 @@ int http_page_select(const char *list, int32_t partitions_count, struct http_ran
 
 char *http_page_format(const struct http_range *ranges, size_t count)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     for (size_t i = 0; i < count; i++) {
         const struct http_range *r = &ranges[i];
         if (http_range_is_empty(r))
@@ -95,9 +96,7 @@ char *http_page_format(const struct http_range *ranges, size_t count)
         else if (r != &ranges[i])
             kb_buf_printf(&text, "-%d", ranges[i].partition);
     }
-    char *list = text.size > 0 ? kb_strndup((const char *)text.data, text.size) : NULL;
-    kb_buf_release(&text);
-    return list;
+    return text.size > 0 ? kb_strndup((const char *)text.data, text.size) : NULL;
 }
 
 bool http_page_next_offset(const char **at, int64_t *ret_partition, int64_t *ret_offset)

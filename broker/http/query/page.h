@@ -1,7 +1,6 @@
 #ifndef HTTP_PAGE_H
 #define HTTP_PAGE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -15,6 +15,7 @@
 #include "broker/http/query/grant.h"
 #include "broker/http/query/private.h"
 #include "broker/http/registry/registry.h"
+#include "proto/base/scoped.h"
 
 enum { TIMEOUT_MS = CLI_FAILOVER_MS, NICENESS = 5 };
 
@@ -130,8 +131,8 @@ static int init_args(const json_t *request, const char *client_id, struct cli_ar
 static void respond(const struct query *q, const json_t *request)
 {
     struct cli_args args;
-    struct kb_buf brokers = {0};
-    struct kb_buf body = {0};
+    KB_SCOPED_BUF brokers = {0};
+    KB_SCOPED_BUF body = {0};
     int code = init_args(request, "kvorum-console", &args);
     args.out = cli_capture(&body);
     if (code == CLI_OK)
@@ -157,28 +158,25 @@ static void respond(const struct query *q, const json_t *request)
         (void)fwrite(body.data, 1, body.size, stdout);
     else
         cli_json_print(&args, http_error_json());
-    kb_buf_release(&body);
-    kb_buf_release(&brokers);
     (void)cli_security_free(args.security);
 }
 
 static void print_registry_error(int status, int code, const char *message)
 {
-    json_t *body = json_pack("{s:i, s:o}", "error_code", code, "message", cli_text_json(message));
+    json_auto_t *body = json_pack("{s:i, s:o}", "error_code", code, "message",
+                                  cli_text_json(message));
     (void)printf("%03d", status);
     (void)json_dumpf(body, stdout, JSON_COMPACT);
-    json_decref(body);
 }
 
 static void respond_as_registry(struct cli_client *client, const json_t *request)
 {
     const struct http_registry_request rest = http_registry_request_of(request);
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct cli_registry r = {.client = client, .arena = &arena};
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(client);
     enum http_reuse reuse = HTTP_REUSE_NEVER;
-    json_t *body = http_registry_serve(&r, &rest, &reuse);
+    json_auto_t *body = http_registry_serve(&r, &rest, &reuse);
     if (body == NULL) {
         print_registry_error(cli_registry_status(&r), r.code, r.message);
     } else if (json_is_string(body)) {
@@ -188,8 +186,6 @@ static void respond_as_registry(struct cli_client *client, const json_t *request
         (void)json_dumpf(body, stdout, JSON_COMPACT | JSON_ENCODE_ANY);
     }
     (void)putchar((int)reuse);
-    json_decref(body);
-    kb_arena_release(&arena);
 }
 
 static void serve_registry(json_t *first)
@@ -200,10 +196,9 @@ static void serve_registry(json_t *first)
     json_t *request = cli_client_init(&client, &args) == CLI_OK && secured ? json_incref(first)
                                                                            : NULL;
     if (request == NULL) {
-        json_t *error = http_error_json();
+        json_auto_t *error = http_error_json();
         print_registry_error(HTTP_STATUS_BAD_REQUEST, HTTP_STATUS_BAD_REQUEST,
                              cli_json_text(error, "error"));
-        json_decref(error);
     }
     while (request != NULL) {
         respond_as_registry(&client, request);
@@ -243,7 +238,8 @@ static bool limit_memory(json_int_t bytes)
 int http_query_main(void)
 {
     yield_to_broker();
-    json_t *request = isatty(STDIN_FILENO) ? NULL : json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL);
+    json_auto_t *request = isatty(STDIN_FILENO) ? NULL
+                                                : json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL);
     const struct query *q = find_query(http_param(request, "path"));
     bool of_registry = http_param(request, "method") != NULL;
     bool of_sign_on = json_object_get(request, "grant") != NULL;
@@ -263,6 +259,5 @@ int http_query_main(void)
             respond(q, request);
         code = fflush(stdout) == 0 && !ferror(stdout) ? CLI_OK : CLI_FAILED;
     }
-    json_decref(request);
     return code;
 }

@@ -1,8 +1,6 @@
 #ifndef HTTP_QUERY_H
 #define HTTP_QUERY_H
 
-#include <stdbool.h>
-
 /* The process that produces one HTTP response, as a Kafka client of the cluster. It reads one JSON
  * object from stdin:
  *

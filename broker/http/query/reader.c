@@ -5,6 +5,7 @@
 #include "broker/admin/util/format.h"
 #include "broker/http/query/private.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 enum {
     RECORDS_DEFAULT = 50,
@@ -156,7 +157,7 @@ bool http_reader_fetch_failed(struct http_reader *rd, const struct http_fetch *f
 static struct cli_offset *list_offsets(struct http_reader *rd, size_t count, int64_t timestamp)
 {
     struct cli_offset *list = kb_new_array(struct cli_offset, count);
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     size_t used = 0;
     for (size_t i = 0; i < count; i++) {
         if (rd->ranges[i].end < 0)
@@ -164,9 +165,7 @@ static struct cli_offset *list_offsets(struct http_reader *rd, size_t count, int
                                                .partition = rd->ranges[i].partition,
                                                .timestamp = timestamp};
     }
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_offsets_fetch(&rd->client, &arena, list, used, false);
-    kb_arena_release(&arena);
     return list;
 }
 
@@ -305,7 +304,7 @@ static bool add_decoded(const struct http_reader *rd, const struct kw_record *r,
                         json_t *o)
 {
     struct cli_decoded decoded = cli_decode(rd->decoder, rd->topic, r, key);
-    struct kb_buf buffer = {0};
+    KB_SCOPED_BUF buffer = {0};
     bool truncated = false;
     cli_decoded_describe(&decoded, key ? "key" : "value", o);
     if (decoded.value != NULL) {
@@ -315,7 +314,6 @@ static bool add_decoded(const struct http_reader *rd, const struct kw_record *r,
                                   json_stringn((const char *)text.data, (size_t)text.size));
     }
     cli_decoded_release(&decoded);
-    kb_buf_release(&buffer);
     return truncated;
 }
 

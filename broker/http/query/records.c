@@ -1,6 +1,7 @@
 /* One page of a topic's records, and the bytes of one record. */
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
+#include "proto/base/scoped.h"
 
 enum { WAIT_MS = 4000 };
 
@@ -19,10 +20,9 @@ static size_t drop_empty(struct http_reader *rd)
 /* A failure narrows the range to the offsets that the page really covers. */
 static void read_range(struct http_reader *rd, struct http_range *r, json_t *records)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct http_range left = *r;
     const struct http_collector collector = {.range = &left, .records = json_array()};
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     for (int64_t position = r->begin; r->share > 0 && position < left.end;) {
         struct http_fetch f = {
             .partition = r->partition, .offset = position, .bytes_max = HTTP_PAGE_FETCH_BYTES};
@@ -40,7 +40,6 @@ static void read_range(struct http_reader *rd, struct http_range *r, json_t *rec
         }
         kb_arena_reset(&arena);
     }
-    kb_arena_release(&arena);
     (void)json_array_extend(records, collector.records);
     json_decref(collector.records);
 }
@@ -112,7 +111,7 @@ static bool write_decoded(struct payload *p, const struct kw_record *record)
 {
     struct cli_decoded decoded = cli_decode(p->decoder, p->topic, record,
                                             strcmp(p->field, "key") == 0);
-    struct kb_buf buffer = {0};
+    KB_SCOPED_BUF buffer = {0};
     bool ok = decoded.value != NULL;
     if (ok) {
         struct kw_bytes bytes = cli_decoded_text(&decoded, &buffer);
@@ -122,7 +121,6 @@ static bool write_decoded(struct payload *p, const struct kw_record *record)
                   decoded.why != NULL ? decoded.why : "it has no schema id");
     }
     cli_decoded_release(&decoded);
-    kb_buf_release(&buffer);
     return ok;
 }
 
@@ -147,11 +145,10 @@ static bool write_payload(void *arg, const struct kw_record *record)
 static bool read_payload(struct http_reader *rd, struct payload *p)
 {
     struct http_fetch f = {.partition = rd->ranges->partition, .offset = p->offset, .bytes_max = 1};
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct kw_batch b;
     uint64_t until_ms = cli_now_ms() + WAIT_MS;
     bool waiting = false;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     do {
         http_reader_fetch(rd, &arena, &f, 1);
         waiting = f.result == 0 && f.response->records.size == 0 &&
@@ -161,7 +158,6 @@ static bool read_payload(struct http_reader *rd, struct payload *p)
         (void)http_reader_fetch_failed(rd, &f);
     if (kw_batches_next(&f.batches, &b) == KW_BATCHES_ONE)
         http_reader_decode(rd, f.partition, &b, write_payload, p);
-    kb_arena_release(&arena);
     return !waiting;
 }
 

@@ -9,6 +9,7 @@
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
 
 enum { SLICE_MS = 500, FETCH_BYTES = 1 << 20 };
 
@@ -176,7 +177,7 @@ static bool run_round(struct search *s, struct kb_arena *arena)
 
 static void run_slice(struct search *s)
 {
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int64_t busy = 0;
     s->until_ms = cli_now_ms() + SLICE_MS;
     s->lanes_count = MIN(s->reader.count, HTTP_PARTITIONS_MAX);
@@ -188,10 +189,8 @@ static void run_slice(struct search *s)
     }
     s->share = MAX(1, s->reader.limit / MAX(1, busy));
     s->window = 1; /* the one step that is sure to reach the end */
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     while (run_round(s, &arena) && !is_over(s) && cli_now_ms() < s->until_ms)
         continue;
-    kb_arena_release(&arena);
 }
 
 /* The next slice begins with the lane whose turn it is. */

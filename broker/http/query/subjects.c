@@ -2,15 +2,15 @@
 #include "broker/admin/registry/registry.h"
 #include "broker/http/query/private.h"
 #include "broker/http/query/reader.h"
+#include "proto/base/scoped.h"
 
 typedef json_t *view_fn(struct cli_registry *r, const Kvorum__RegistryResponse *found);
 
 static int show(const struct cli_args *args, struct cli_schema_filter filter, view_fn *view)
 {
     struct cli_client client;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct cli_registry r = {.client = &client, .arena = &arena};
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     int code = cli_client_init(&client, args);
     const Kvorum__RegistryResponse *found = code == CLI_OK ? cli_registry_find(&r, filter) : NULL;
     if (found != NULL)
@@ -18,7 +18,6 @@ static int show(const struct cli_args *args, struct cli_schema_filter filter, vi
     else if (code == CLI_OK)
         code = cli_registry_fail(&r, "cannot read the schemas");
     cli_client_release(&client);
-    kb_arena_release(&arena);
     return code;
 }
 

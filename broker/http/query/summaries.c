@@ -68,7 +68,7 @@ static int print_contents(struct cli_client *c, struct kb_arena *arena)
     int r = cli_refresh_for(c, "cannot list topics", NULL, 0);
     if (r != CLI_OK)
         return r;
-    json_t *policies = cleanup_policies(c, arena);
+    json_auto_t *policies = cleanup_policies(c, arena);
     struct cli_offset *starts = list_offsets(c, arena, CLI_EARLIEST);
     struct cli_offset *ends = list_offsets(c, arena, CLI_LATEST);
     json_t *topics = json_array();
@@ -89,7 +89,6 @@ static int print_contents(struct cli_client *c, struct kb_arena *arena)
                               json_object_getn(policies, t->name.data, (size_t)t->name.size)));
     }
     cli_json_print(c->args, json_pack("{s:o}", "topics", topics));
-    json_decref(policies);
     (void)kb_free(starts);
     (void)kb_free(ends);
     return CLI_OK;

@@ -38,9 +38,8 @@ static const char *decode(struct kb_arena *arena, struct kw_str segment)
 {
     size_t size = 0;
     char *text = evhttp_uridecode(kb_arena_printf(arena, "%.*s", CLI_STR(segment)), 0, &size);
-    json_t *valid = text != NULL && strlen(text) == size ? json_string(text) : NULL;
+    json_auto_t *valid = text != NULL && strlen(text) == size ? json_string(text) : NULL;
     const char *kept = valid != NULL ? kb_arena_strndup(arena, text, size) : "";
-    json_decref(valid);
     free(text);
     return kept;
 }

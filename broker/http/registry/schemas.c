@@ -94,10 +94,8 @@ json_t *http_rest_get(struct http_rest *q)
 
 json_t *http_rest_get_text(struct http_rest *q)
 {
-    json_t *o = http_rest_get(q);
-    json_t *text = json_incref(json_object_get(o, "schema"));
-    json_decref(o);
-    return text;
+    json_auto_t *o = http_rest_get(q);
+    return json_incref(json_object_get(o, "schema"));
 }
 
 json_t *http_rest_look_up(struct http_rest *q, struct cli_candidate *c)

@@ -69,7 +69,7 @@ static json_t *read_setting(struct http_rest *q, const char *key, json_t *config
 
 json_t *http_rest_put_config(struct http_rest *q)
 {
-    json_t *config = json_object();
+    json_auto_t *config = json_object();
     bool valid = true;
     for (void *at = json_object_iter(q->body); valid && at != NULL;
          at = json_object_iter_next(q->body, at))
@@ -78,7 +78,6 @@ json_t *http_rest_put_config(struct http_rest *q)
         valid = cli_registry_refuse(q->registry, KC_REGISTRY_INVALID_CONFIG,
                                     "The request sets nothing. " SETTINGS) != NULL;
     valid = valid && configure(q, http_rest_object_text(q, config), NULL) != NULL;
-    json_decref(config);
     return valid ? json_incref(q->body) : NULL;
 }
 

@@ -2,6 +2,8 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/acl_words.h"
 #include "broker/cli/cmd/cmd.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 #include "proto/kafka/roles.h"
 #include "proto/sasl/text.h"
 
@@ -68,20 +70,18 @@ static void print_decision(const struct cli_args *args, struct kb_arena *arena, 
 
 static int read_roles(const struct cli_args *args, struct kb_arena *arena, char **ret)
 {
-    struct kb_buf roles = {0};
+    KB_SCOPED_BUF roles = {0};
     for (size_t i = 0; i < args->topics_count; i++) {
         char name[KS_NAME_BYTES_MAX + 1];
         struct kb_view word = kb_view_str(args->topics[i]);
         (void)ks_skip_prefix(&word, KW_ROLE_PREFIX);
         if (!ks_name_copy(word, name)) {
             cli_error("--role: a name must have 1 to 255 bytes and no control characters");
-            kb_buf_release(&roles);
             return CLI_USAGE;
         }
         kw_roles_add(&roles, name);
     }
     *ret = roles.size > 0 ? kb_arena_printf(arena, "%s", (const char *)roles.data) : NULL;
-    kb_buf_release(&roles);
     return CLI_OK;
 }
 
@@ -100,9 +100,8 @@ int cli_acl_check(struct cli_client *c, struct kb_arena *arena)
     }
     req.principal = kc_str(w.principal.data);
     req.host = kc_str(w.host.data);
-    req.has_operation = req.has_resource_type = true;
-    req.operation = (uint32_t)__builtin_ctz(w.operations);
-    req.resource_type = (uint8_t)w.resources[0].resource;
+    KC_SET(&req, operation, (uint32_t)__builtin_ctz(w.operations));
+    KC_SET(&req, resource_type, (uint8_t)w.resources[0].resource);
     req.resource_name = kc_str(w.resources[0].name.data);
     int r = cli_refresh_for(c, FAILURE, NULL, 0);
     if (r != CLI_OK)

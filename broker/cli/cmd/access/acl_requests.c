@@ -1,5 +1,6 @@
 #include "broker/cli/cmd/access/acl_requests.h"
 
+#include "proto/cluster/field.h"
 #include "proto/kafka/roles.h"
 
 enum { REMOVALS_MAX = 1000 }; /* per request */
@@ -135,9 +136,8 @@ bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
                            enum kw_acl_resource resource)
 {
     Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
-    request.has_operation = request.has_resource_type = true;
-    request.operation = KW_ACL_DESCRIBE;
-    request.resource_type = resource;
+    KC_SET(&request, operation, KW_ACL_DESCRIBE);
+    KC_SET(&request, resource_type, resource);
     for (int32_t i = 0; i < c->metadata->brokers_count; i++) {
         struct cli_request call = {.node_id = c->metadata->brokers[i].node_id,
                                    .message = &request.base};

@@ -2,6 +2,7 @@
 
 #include <ctype.h>
 
+#include "proto/base/scoped.h"
 #include "proto/kafka/acl_host.h"
 #include "proto/kafka/roles.h"
 
@@ -147,11 +148,10 @@ int cli_acl_words_parse(const struct cli_args *args, bool complete, struct cli_a
 
 const char *cli_acl_escape(struct kb_arena *arena, struct kw_str text)
 {
-    struct kb_buf escaped = {0};
+    KB_SCOPED_BUF escaped = {0};
     kw_escape_controls(text, &escaped);
     kb_buf_append(&escaped, "", 1);
     const char *copy = kb_arena_memdup(arena, escaped.data, escaped.size);
-    kb_buf_release(&escaped);
     return copy != NULL ? copy : "?";
 }
 

@@ -46,9 +46,8 @@ int cli_client_ls(const struct cli_args *args)
     q.limit = args->count > 0 ? (size_t)args->count : 0;
     int r = cli_client_nodes_find(args, &nodes);
     if (r == CLI_OK) {
-        json_t *report = cli_clients_report(&nodes, &q, args->timeout_ms);
+        json_auto_t *report = cli_clients_report(&nodes, &q, args->timeout_ms);
         print_list(args, report);
-        json_decref(report);
     }
     for (size_t i = 0; r == CLI_OK && i < nodes.count; i++) {
         if (nodes.list[i].failure != NULL)

@@ -7,6 +7,7 @@
 #include "broker/cli/cmd/access/doubts.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/util/units.h"
+#include "proto/base/scoped.h"
 
 enum { USER, CLIENT, IP, PARTS };
 /* The number of quota keys, and how they are ordered: two byte rates come first, then the request
@@ -244,9 +245,9 @@ int cli_quota_ls(struct cli_client *c, struct kb_arena *arena)
 static void print_change(const struct cli_args *args, const struct operands *o, const char *status)
 {
     json_t *names = json_array();
-    json_t *report = json_pack("{s:s, s:o}", "status", args->dry_run ? "planned" : status, "keys",
-                               names);
-    struct kb_buf entity = {0};
+    json_auto_t *report = json_pack("{s:s, s:o}", "status", args->dry_run ? "planned" : status,
+                                    "keys", names);
+    KB_SCOPED_BUF entity = {0};
     for (size_t p = 0; p < PARTS; p++) {
         if (p != IP || o->names[p] != NULL)
             (void)json_object_set_new(report, parts[p].member, cli_text_json(o->names[p]));
@@ -266,8 +267,6 @@ static void print_change(const struct cli_args *args, const struct operands *o, 
     }
     if (args->json)
         cli_json_print(args, json_incref(report));
-    json_decref(report);
-    kb_buf_release(&entity);
 }
 
 static int alter(struct cli_client *c, struct kb_arena *arena, struct operands *o,

@@ -57,7 +57,7 @@ static int list_users(struct cli_client *c, struct kb_arena *arena)
     json_t *users = json_array();
     for (int32_t i = 0; i < got->results_count; i++) {
         const struct kw_describe_user_scram_credentials_response_result *u = &got->results[i];
-        json_t *credentials = json_array();
+        json_auto_t *credentials = json_array();
         for (int32_t k = 0; k < u->credential_infos_count; k++) {
             int8_t id = u->credential_infos[k].mechanism;
             int32_t iterations = u->credential_infos[k].iterations;
@@ -71,7 +71,6 @@ static int list_users(struct cli_client *c, struct kb_arena *arena)
         if (c->args->json)
             cli_row_add(users, "{s:o, s:O}", "name", cli_str_json(u->user), "credentials",
                         credentials);
-        json_decref(credentials);
     }
     cli_list_print(c->args, "users", columns, users);
     return CLI_OK;

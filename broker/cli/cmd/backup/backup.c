@@ -1,6 +1,8 @@
 /* kvorum backup create and rm. */
 #include "broker/cli/cmd/backup/backup.h"
 
+#include "proto/cluster/field.h"
+
 enum { ID_BYTES = 48 };
 
 static const Kvorum__BackupSummary *by_sequence(const Kvorum__BackupResponse *all,
@@ -28,8 +30,7 @@ static int try_to_begin(struct cli_backup_run *run, struct kb_buf *ret_line)
     Kvorum__BackupRequest request = KVORUM__BACKUP_REQUEST__INIT;
     Kvorum__BackupRequest__Create create = KVORUM__BACKUP_REQUEST__CREATE__INIT;
     const Kvorum__BackupResponse *got = NULL;
-    create.has_token = true;
-    create.token = c->token;
+    KC_SET(&create, token, c->token);
     create.has_full = create.full = run->args->backup.full;
     request.action_case = KVORUM__BACKUP_REQUEST__ACTION_CREATE;
     request.create = &create;
@@ -266,7 +267,7 @@ static int remove_backups(struct cli_backup_run *run)
         r = select_backups(run, all);
     if (r != CLI_OK)
         return r;
-    json_t *list = show_removal(run, all);
+    json_auto_t *list = show_removal(run, all);
     if (!args->dry_run)
         r = carry_out(run);
     if (r == CLI_OK && args->json)
@@ -274,7 +275,6 @@ static int remove_backups(struct cli_backup_run *run)
                                        args->dry_run ? "planned" : "removed", "backups", list));
     else if (r == CLI_OK && !args->dry_run)
         cli_say(args, "Done. Objects that other backups or tiered topics use stay in the bucket.");
-    json_decref(list);
     return r;
 }
 

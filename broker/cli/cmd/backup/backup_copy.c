@@ -2,6 +2,7 @@
  * credentials. */
 #include "broker/cli/cmd/backup/backup.h"
 #include "broker/admin/util/local.h"
+#include "proto/base/scoped.h"
 
 static const char *text_of(const json_t *report, const char *key)
 {
@@ -16,7 +17,7 @@ static uint64_t number_of(const json_t *report, const char *key)
 /* arg is NULL with --quiet. */
 static void on_progress(void *arg, const json_t *report)
 {
-    struct kb_buf line = {0};
+    KB_SCOPED_BUF line = {0};
     if (arg == NULL)
         return;
     if (json_is_string(json_object_get(report, "backup")))
@@ -30,7 +31,6 @@ static void on_progress(void *arg, const json_t *report)
         kw_escape_controls(kw_str_of(text_of(report, "obstacle")), &line);
     }
     cli_progress_draw(arg, &line);
-    kb_buf_release(&line);
 }
 
 static int conclude(const struct cli_args *args, json_t *report)
@@ -84,10 +84,9 @@ int cli_backup_copy(const struct cli_args *args)
         cli_error("an argument is not valid UTF-8");
         return CLI_USAGE;
     }
-    json_t *report = cli_local_copy(request, on_progress, args->quiet ? NULL : &line);
+    json_auto_t *report = cli_local_copy(request, on_progress, args->quiet ? NULL : &line);
     cli_progress_end(&line);
     int r = conclude(args, report);
-    json_decref(report);
     json_decref(request);
     return r;
 }

@@ -62,7 +62,7 @@ static int list_folders(struct cli_backup_run *run)
         {"CURRENT", "current"},    {"BY-TIERED-TOPICS", "tiered_topics"},
         {"BY-BACKUPS", "backups"}, {NULL}};
     const Kvorum__BackupResponse *all = NULL;
-    json_t *rows = json_array();
+    json_auto_t *rows = json_array();
     int r = add_needs(run, rows, NULL);
     if (r == CLI_OK)
         r = cli_backup_call(run, KVORUM__BACKUP_REQUEST__ACTION_LIST, NULL, &all);
@@ -75,7 +75,6 @@ static int list_folders(struct cli_backup_run *run)
         cli_report_print(run->args, "folders", columns, json_pack("{s:O}", "folders", rows));
         explain_unknown(run->args, rows);
     }
-    json_decref(rows);
     return r;
 }
 

@@ -1,5 +1,6 @@
 /* kvorum backup restore. A repeated command waits for the restore that the first one began. */
 #include "broker/cli/cmd/backup/backup.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/registry.h"
 
 enum { STRAGGLER_MS = 10000, STRAGGLER_POLL_MS = 50 };
@@ -234,8 +235,7 @@ static int start(struct cli_backup_run *run, Kvorum__RestoreOptions *options)
     Kvorum__RestoreRequest__Start begin = KVORUM__RESTORE_REQUEST__START__INIT;
     const Kvorum__RestoreResponse *got = NULL;
     begin.options = options;
-    begin.has_request_id = true;
-    begin.request_id = cli_backup_token();
+    KC_SET(&begin, request_id, cli_backup_token());
     request.action_case = KVORUM__RESTORE_REQUEST__ACTION_START;
     request.start = &begin;
     int r = cli_confirm(run->args, "This restores everything in the plan into the cluster.");

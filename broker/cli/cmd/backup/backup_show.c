@@ -2,6 +2,7 @@
 #include <strings.h>
 
 #include "broker/cli/cmd/backup/backup.h"
+#include "proto/base/scoped.h"
 
 enum { MISSING_SHOWN = 20 };
 
@@ -121,7 +122,7 @@ static struct kw_str group_of(const Kvorum__BackupDeletion *d, size_t i)
 
 static void print_deletion(const Kvorum__BackupDeletion *d)
 {
-    struct kb_buf groups = {0};
+    KB_SCOPED_BUF groups = {0};
     for (size_t i = 0; i < d->n_groups; i++) {
         kb_buf_append_str(&groups, i == 0 ? ". These groups had not read them: " : ", ");
         kw_escape_controls(group_of(d, i), &groups);
@@ -131,7 +132,6 @@ static void print_deletion(const Kvorum__BackupDeletion *d)
               d->start_offset, d->end_offset - 1, cli_backup_str(d->topic), d->partition,
               d->emptied ? ", so it has no record of that partition" : "", (int)groups.size,
               groups.size > 0 ? (const char *)groups.data : "");
-    kb_buf_release(&groups);
 }
 
 void cli_backup_print_missing(const Kvorum__BackupResponse *got)

@@ -1,5 +1,6 @@
 /* kvorum group reset: the plan first, and only --yes carries it out. */
 #include <errno.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <time.h>
 
@@ -10,6 +11,7 @@
 #include "broker/cli/cmd/selection.h"
 #include "broker/admin/util/files.h"
 #include "proto/base/crc32c.h"
+#include "proto/base/scoped.h"
 
 enum { COMMIT_CAP = 9, FINGERPRINT_SIZE = 9 };
 
@@ -41,7 +43,7 @@ int64_t cli_reset_target(enum cli_reset_kind kind, int64_t argument, int64_t fou
     case CLI_RESET_SHIFT:
         if (row->committed < 0)
             return -1;
-        if (__builtin_add_overflow(row->committed, argument, &target))
+        if (ckd_add(&target, row->committed, argument))
             target = argument < 0 ? 0 : INT64_MAX;
         return clamp(target, row);
     }
@@ -175,12 +177,11 @@ struct plan {
 /* A checksum of the chosen partitions and their committed offsets, in hexadecimal. */
 static const char *fingerprint_of(const struct cli_group *g, char text[FINGERPRINT_SIZE])
 {
-    struct kb_buf rows = {0};
+    KB_SCOPED_BUF rows = {0};
     for (size_t i = 0; i < g->count; i++)
         kb_buf_printf(&rows, "%.*s %d %" PRId64 "\n", CLI_STR(g->rows[i].topic),
                       g->rows[i].partition, g->rows[i].committed);
     (void)snprintf(text, FINGERPRINT_SIZE, "%08" PRIx32, kb_crc32c(0, rows.data, rows.size));
-    kb_buf_release(&rows);
     return text;
 }
 
@@ -373,7 +374,7 @@ static bool is_in_use(const struct cli_group *g)
 static void tell_in_use(const struct cli_group *g, bool only_plan)
 {
     const struct kw_describe_groups_response_group *a = g->about;
-    struct kb_buf who = {0};
+    KB_SCOPED_BUF who = {0};
     for (int32_t i = 0; i < a->members_count && i < 5; i++)
         kb_buf_printf(&who, "%s%.*s at %.*s", i > 0 ? ", " : ": ", CLI_STR(a->members[i].client_id),
                       CLI_STR(cli_member_address(&a->members[i])));
@@ -383,7 +384,6 @@ static void tell_in_use(const struct cli_group *g, bool only_plan)
         only_plan ? "warning: " : "", g->name, CLI_STR(a->group_state), a->members_count,
         a->members_count == 1 ? "" : "s", (int)who.size, (const char *)who.data,
         a->members_count > 5 ? ", …" : "");
-    kb_buf_release(&who);
 }
 
 static int reset_group(struct cli_client *c, struct kb_arena *arena)

@@ -4,6 +4,7 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/group/changes.h"
 #include "broker/cli/cmd/group/stuck.h"
+#include "proto/base/scoped.h"
 
 /* ---- describe ---------------------------------------------------------------------------------
  */
@@ -204,11 +205,10 @@ static int describe_one(struct cli_client *c, struct kb_arena *arena, const char
 static int render_describe(const struct cli_args *args, FILE *key)
 {
     struct cli_client c;
-    struct kb_arena arena;
-    json_t *list = json_array();
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
+    json_auto_t *list = json_array();
     int r = cli_client_init(&c, args);
     int first = CLI_OK;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     for (size_t i = 0; r == CLI_OK && i < args->operands_count; i++) {
         if (i > 0 && !args->json)
             (void)fputc('\n', args->out);
@@ -217,8 +217,6 @@ static int render_describe(const struct cli_args *args, FILE *key)
     }
     if (r == CLI_OK && args->json && json_array_size(list) > 0)
         cli_json_print(args, json_pack("{s:O}", "groups", list));
-    json_decref(list);
-    kb_arena_release(&arena);
     cli_client_release(&c);
     return r != CLI_OK ? r : first;
 }
@@ -391,13 +389,12 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
 
 int cli_group_rm(const struct cli_args *args)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     kb_buf_append_str(&text, "This deletes");
     for (size_t i = 0; i < args->operands_count; i++)
         kb_buf_printf(&text, "%s \"%s\"", i > 0 ? "," : "", args->operands[i]);
     kb_buf_append_str(&text, " with all committed offsets.");
     kb_buf_append(&text, "", 1);
     int r = args->dry_run ? CLI_OK : cli_confirm(args, "%s", (const char *)text.data);
-    kb_buf_release(&text);
     return r == CLI_OK ? cli_with_client(args, rm) : r;
 }

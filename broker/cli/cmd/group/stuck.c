@@ -1,5 +1,7 @@
 #include "broker/cli/cmd/group/stuck.h"
 
+#include "proto/base/scoped.h"
+
 enum {
     SHOWN_MAX = 5,
     OPERANDS_BYTES_MAX = KW_COMMAND_BYTES / 2,
@@ -85,7 +87,7 @@ static void print_command(FILE *out, const struct cli_group *g)
                              t.longest->unread_offset));
     if (is_alone || t.stuck == 0)
         return;
-    struct kb_buf operands = {0};
+    KB_SCOPED_BUF operands = {0};
     const size_t listed = list_stuck(g, &operands);
     kb_buf_append(&operands, "", 1);
     cli_print(out,
@@ -98,7 +100,6 @@ static void print_command(FILE *out, const struct cli_group *g)
                          g->name),
               strstr((const char *)operands.data, " -") != NULL ? " --" : "",
               (const char *)operands.data);
-    kb_buf_release(&operands);
 }
 
 void cli_stuck_print_partitions(FILE *out, const struct cli_group *g)

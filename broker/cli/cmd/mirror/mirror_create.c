@@ -2,6 +2,8 @@
 #include <errno.h>
 
 #include "broker/cli/cmd/mirror/mirror.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/registry.h"
 
 enum { CHECK_MS = 70000, USERS_NAMED_MAX = 20 }; /* a broker gives up after a minute */
@@ -100,7 +102,7 @@ static size_t print_topics(struct cli_mirror_run *run, const Kvorum__MirrorCheck
 
 static void print_users(struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found)
 {
-    struct kb_buf names = {0};
+    KB_SCOPED_BUF names = {0};
     for (size_t i = 0; i < found->n_missing_users && i < USERS_NAMED_MAX; i++)
         kb_buf_printf(&names, "%s%s", i > 0 ? ", " : "",
                       cli_mirror_text(run, cli_bytes_str(found->missing_users[i])));
@@ -110,7 +112,6 @@ static void print_users(struct cli_mirror_run *run, const Kvorum__MirrorCheckRes
     if (names.size > 0)
         cli_say(run->args, "users that do not exist here: %.*s", (int)names.size,
                 (const char *)names.data);
-    kb_buf_release(&names);
 }
 
 static void print_plan(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s,
@@ -200,8 +201,7 @@ static int create(struct cli_mirror_run *run)
     int r = cli_mirror_read_settings(run, &settings);
     if (r != CLI_OK)
         return r;
-    settings.has_throttle_bytes = true;
-    settings.throttle_bytes = (uint64_t)args->throttle;
+    KC_SET(&settings, throttle_bytes, (uint64_t)args->throttle);
     if (run->mirror != NULL && !args->dry_run)
         return create_again(run, &settings);
     r = cli_mirror_check(run, &settings, &found);

@@ -1,6 +1,7 @@
 /* Asks the source what only it knows before a promotion: the groups that the promotion affects or
  * hands over, and whether topics have been used there since an earlier promotion. */
 #include "broker/cli/cmd/mirror/mirror.h"
+#include "proto/cluster/field.h"
 
 enum { PATIENCE_MS = 60000 };
 
@@ -36,7 +37,7 @@ static void ask(struct cli_mirror_run *run, struct cli_mirror_plan *ret)
     q.name = kc_str(run->name);
     q.topics = kc_str(run->args->mirror.topic_pattern);
     q.groups = kc_str(run->args->mirror.group_pattern);
-    q.has_plan = q.plan = true;
+    KC_SET(&q, plan, true);
     q.has_no_topics = q.no_topics = run->has_no_topics;
     message.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_INVENTORY;
     message.inventory = &q;

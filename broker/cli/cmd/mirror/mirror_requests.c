@@ -3,6 +3,7 @@
 
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/admin/report/levels.h"
+#include "proto/base/scoped.h"
 
 static int compile(const char *option, const char *pattern, struct kb_regex **ret)
 {
@@ -110,11 +111,10 @@ int cli_mirror_change(struct cli_mirror_run *run, Kvorum__MirrorRequest *request
 
 const char *cli_mirror_text(struct cli_mirror_run *run, struct kw_str text)
 {
-    struct kb_buf safe = {0};
+    KB_SCOPED_BUF safe = {0};
     kw_escape_controls(text, &safe);
     const char *copy = safe.size > 0
                            ? kb_arena_strndup(&run->arena, (const char *)safe.data, safe.size)
                            : NULL;
-    kb_buf_release(&safe);
     return copy != NULL ? copy : "";
 }

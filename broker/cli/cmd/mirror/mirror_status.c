@@ -1,6 +1,7 @@
 /* kvorum mirror ls and status. */
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/admin/util/progress.h"
+#include "proto/base/scoped.h"
 
 enum { PAUSE_MS = 1000, NAMED_MAX = 20 }; /* lines of one kind; JSON has all */
 
@@ -16,7 +17,7 @@ static const Kvorum__MirrorSyncStatus *sync_of(const Kvorum__MirrorStatus *m)
 static json_t *halt_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopicStatus *t,
                          const Kvorum__MirrorPartitionStatus *p)
 {
-    struct kb_buf remedy = {0};
+    KB_SCOPED_BUF remedy = {0};
     if (p->halt_reason == NULL)
         return json_null();
     cli_words_remedy(m->name, t->name, p->halt_reason, &remedy);
@@ -24,7 +25,6 @@ static json_t *halt_json(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTopi
         json_pack("{s:o, s:o, s:o}", "reason", cli_text_json(p->halt_reason), "message",
                   cli_text_json(p->halt_message), "remedy",
                   cli_str_json((struct kw_str){(const char *)remedy.data, (int32_t)remedy.size}));
-    kb_buf_release(&remedy);
     return o;
 }
 
@@ -234,10 +234,10 @@ void cli_mirror_print_topics(struct cli_mirror_run *run, bool only_read_only)
 /* Partitions of a topic mostly halt for the same reason, so each reason is told once. */
 static void print_topic_halts(struct cli_mirror_run *run, const Kvorum__MirrorTopicStatus *t)
 {
-    json_t *told = json_object();
+    json_auto_t *told = json_object();
     for (size_t i = 0; i < t->n_partitions; i++) {
         const Kvorum__MirrorPartitionStatus *p = t->partitions[i];
-        struct kb_buf remedy = {0};
+        KB_SCOPED_BUF remedy = {0};
         size_t others = 0;
         if (p->halt_reason == NULL || json_object_get(told, p->halt_reason) != NULL)
             continue;
@@ -251,9 +251,7 @@ static void print_topic_halts(struct cli_mirror_run *run, const Kvorum__MirrorTo
         kb_buf_append(&remedy, "", 1);
         for (char *rest = (char *)remedy.data; rest != NULL;)
             cli_say(run->args, "  %s", strsep(&rest, "\n"));
-        kb_buf_release(&remedy);
     }
-    json_decref(told);
 }
 
 void cli_mirror_print_halts(struct cli_mirror_run *run)

@@ -2,6 +2,7 @@
  * and be repeated. */
 #include "broker/cli/cmd/mirror/mirror.h"
 #include "broker/admin/util/progress.h"
+#include "proto/base/scoped.h"
 
 enum { STRAGGLER_MS = 15000 }; /* for a broker in service that this command cannot ask */
 
@@ -124,15 +125,12 @@ static void warn_of_offsets(struct cli_mirror_run *run)
 
 static void print_skipped(struct cli_mirror_run *run)
 {
-    json_t *skipped = cli_mirror_skipped_json(run);
-    json_t *deleted = cli_mirror_deleted_json(run);
-    json_t *groups = skipped_groups_json(run);
+    json_auto_t *skipped = cli_mirror_skipped_json(run);
+    json_auto_t *deleted = cli_mirror_deleted_json(run);
+    json_auto_t *groups = skipped_groups_json(run);
     cli_mirror_print_reasons(run->args, "skipped topic", skipped);
     cli_mirror_print_reasons(run->args, "skipped group", groups);
     cli_mirror_print_reasons(run->args, "left out", deleted);
-    json_decref(skipped);
-    json_decref(deleted);
-    json_decref(groups);
 }
 
 static void print_plan(struct cli_mirror_run *run, const struct tally *n)
@@ -140,7 +138,7 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
     const struct change *change = run->arg;
     const struct cli_args *args = run->args;
     const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
-    struct kb_buf lag = {0};
+    KB_SCOPED_BUF lag = {0};
     char age[32];
     if (run->has_no_topics) {
         cli_mirror_plan_print(run, &change->plan);
@@ -175,7 +173,6 @@ static void print_plan(struct cli_mirror_run *run, const struct tally *n)
         cli_say(args, "warning: the mirror skips topics (%u) and groups (%u). See: %s",
                 s->skipped_topics_count, s->skipped_groups_count,
                 KW_COMMAND("kvorum mirror status %s", run->name));
-    kb_buf_release(&lag);
     (void)fflush(args->out);
     offer_failover(run);
 }

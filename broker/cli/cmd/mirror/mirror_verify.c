@@ -5,6 +5,9 @@
 
 #include "broker/cli/cmd/mirror/mirror_verify.h"
 
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
+
 enum {
     PATIENCE_MS = 60000, /* without a successful step */
     CATCH_UP_MS = 20000, /* for what the source had when it was first asked */
@@ -202,8 +205,7 @@ static void take_step(struct verification *v, struct partition *p,
                                             : "the checksums differ";
     } else if (p->is_promoted && lag_of(p) > 0) {
         p->outcome = DIFFERENT;
-        p->verdict.last.has_differing_offset = true;
-        p->verdict.last.differing_offset = got->end_offset;
+        KC_SET(&p->verdict.last, differing_offset, got->end_offset);
         p->text = "the source got records after the promotion. They are not copied";
     } else if (p->halt_reason != NULL) {
         p->outcome = INCOMPLETE;
@@ -271,10 +273,9 @@ static bool run_round(struct verification *v)
     struct cli_request requests[STEPS_MAX];
     Kvorum__MirrorSourceRequest messages[STEPS_MAX];
     Kvorum__MirrorVerifyRequest steps[STEPS_MAX];
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     size_t count = choose(v, chosen);
     bool is_smooth = count > 0;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     for (size_t i = 0; i < count; i++) {
         steps[i] = kc_verdict_request(&chosen[i]->verdict, v->run->name, chosen[i]->topic,
                                       chosen[i]->index);
@@ -296,14 +297,13 @@ static bool run_round(struct verification *v)
             is_smooth = is_smooth && chosen[i]->outcome != PENDING;
         }
     }
-    kb_arena_release(&arena);
     skip_finished(v);
     return is_smooth;
 }
 
 static void draw(struct verification *v)
 {
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     double done = 0;
     double total = 0;
     size_t finished = 0;
@@ -325,7 +325,6 @@ static void draw(struct verification *v)
     kb_buf_printf(&text, ", %zu/%zu partitions, %s compared", finished, v->count,
                   CLI_BYTES_TEXT(bytes));
     cli_progress_draw(&v->line, &text);
-    kb_buf_release(&text);
 }
 
 static void compare(struct verification *v)
@@ -438,8 +437,7 @@ static void compare_inventory(struct verification *v)
     Kvorum__MirrorInventoryRequest q = KVORUM__MIRROR_INVENTORY_REQUEST__INIT;
     q.name = kc_str(run->name);
     q.topics = kc_str(run->args->mirror.topic_pattern);
-    q.has_wait_ms = true;
-    q.wait_ms = catch_up_ms(run);
+    KC_SET(&q, wait_ms, catch_up_ms(run));
     message.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_INVENTORY;
     message.inventory = &q;
     extend_deadline(v);
@@ -475,7 +473,7 @@ static bool load_partitions(struct verification *v)
 {
     struct cli_mirror_run *run = v->run;
     uint64_t until_ms = cli_now_ms() + catch_up_ms(run);
-    json_t *left_out = v->left_out;
+    json_auto_t *left_out = v->left_out;
     bool again = true;
     extend_deadline(v);
     v->left_out = NULL;
@@ -489,7 +487,6 @@ static bool load_partitions(struct verification *v)
             again |= may_catch_up(&v->partitions[i]);
         again = again && cli_now_ms() < until_ms && cli_client_pause(&run->client);
     }
-    json_decref(left_out);
     return !again;
 }
 

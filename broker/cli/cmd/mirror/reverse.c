@@ -13,6 +13,8 @@
 #include "broker/cli/cmd/access/credentials.h"
 #include "broker/admin/report/levels.h"
 #include "proto/base/assert.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 
 static int await(struct cli_reversal *r, int (*look)(void *, struct kb_buf *))
 {
@@ -44,7 +46,7 @@ static const Kvorum__MirrorStatus *successor(const struct cli_reversal *r)
 static void report(const struct cli_reversal *r, json_t *rows, const char *status)
 {
     const struct cli_args *args = r->here->args;
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     for (void *it = json_object_iter(r->left_out); it != NULL;
          it = json_object_iter_next(r->left_out, it)) {
         (void)json_array_append(list, json_object_iter_value(it));
@@ -55,7 +57,6 @@ static void report(const struct cli_reversal *r, json_t *rows, const char *statu
     if (args->json && status != NULL)
         cli_json_print(args, json_pack("{s:s, s:s, s:O, s:O}", "mirror", r->here->name, "status",
                                        status, "topics", rows, "left_out", list));
-    json_decref(list);
     (void)fflush(args->out);
 }
 
@@ -65,7 +66,7 @@ static void report(const struct cli_reversal *r, json_t *rows, const char *statu
 static int promote(const struct cli_reversal *r, bool dry_run)
 {
     struct cli_args args = *r->here->args;
-    struct kb_buf text = {0};
+    KB_SCOPED_BUF text = {0};
     if (r->here->mirror->phase == CLI_MIRROR_ENDED)
         return CLI_OK;
     FILE *hidden = cli_capture(&text);
@@ -74,7 +75,6 @@ static int promote(const struct cli_reversal *r, bool dry_run)
     args.out = dry_run && !args.json ? args.out : hidden;
     int code = cli_mirror_promote(&args);
     (void)fclose(hidden);
-    kb_buf_release(&text);
     return code;
 }
 
@@ -176,9 +176,8 @@ static int show_plan(struct cli_reversal *r, json_t *rows)
         code = cli_reversal_find_groups(r);
     if (code != CLI_OK)
         return code;
-    json_t *planned = cli_reversal_rows(r);
+    json_auto_t *planned = cli_reversal_rows(r);
     (void)json_array_extend(rows, planned);
-    json_decref(planned);
     cli_reversal_print(r, rows);
     report(r, rows, r->here->args->dry_run ? "planned" : NULL);
     return cli_reversal_check_losses(r);
@@ -288,7 +287,7 @@ static int reverse(struct cli_mirror_run *there)
         r->settings->source =
             kc_str(cli_mirror_text(there, kw_str_of(there->mirror->settings->source)));
     bool has_started = successor(r) != NULL && successor(r)->reversal != CLI_REVERSAL_PREPARING;
-    json_t *rows = json_array();
+    json_auto_t *rows = json_array();
     if (!has_started)
         code = show_plan(r, rows);
     if (code == CLI_OK && !has_started && !args->dry_run) {
@@ -298,7 +297,6 @@ static int reverse(struct cli_mirror_run *there)
     }
     if (code == CLI_OK && (has_started || !args->dry_run))
         code = finish(r, rows);
-    json_decref(rows);
     return code;
 }
 
@@ -318,8 +316,7 @@ static Kvorum__MirrorSettings *turn_settings(struct cli_mirror_run *here, const 
     s->source_cluster_id = kc_str(cluster_id);
     s->has_start_ms = false;
     s->start_ms = 0;
-    s->has_reverses_ms = true;
-    s->reverses_ms = here->mirror->created_ms;
+    KC_SET(s, reverses_ms, here->mirror->created_ms);
     return s;
 }
 

@@ -79,8 +79,8 @@ int cli_reversal_find_groups(struct cli_reversal *r)
     size_t count = 0;
     size_t selected = 0;
     bool safe = true;
-    json_t *here = json_object();
-    json_t *topics = json_object();
+    json_auto_t *here = json_object();
+    json_auto_t *topics = json_object();
     for (size_t i = 0; i < r->here->mirror->n_topics; i++)
         (void)json_object_set_new_nocheck(topics, r->here->mirror->topics[i]->name,
                                           json_integer((json_int_t)i));
@@ -104,8 +104,6 @@ int cli_reversal_find_groups(struct cli_reversal *r)
         code = CLI_FAILED;
     }
     (void)cli_groups_free(groups, selected);
-    json_decref(here);
-    json_decref(topics);
     return code == CLI_OK && !safe ? CLI_FAILED : code;
 }
 

@@ -21,7 +21,7 @@ static double room_bytes(const struct cli_reversal *r)
 static double needed_bytes(const struct cli_reversal *r)
 {
     struct cli_cluster cluster = {0};
-    json_t *sizes = cli_topic_sizes(r->here->args, &cluster);
+    json_auto_t *sizes = cli_topic_sizes(r->here->args, &cluster);
     cli_cluster_release(&cluster);
     double sum = 0;
     for (size_t i = 0; i < r->here->mirror->n_topics; i++) {
@@ -31,7 +31,6 @@ static double needed_bytes(const struct cli_reversal *r)
                    t->there.partitions[0].leader->replicas /
                    MAX(t->here.partitions[0].leader->replicas, 1);
     }
-    json_decref(sizes);
     return sum;
 }
 

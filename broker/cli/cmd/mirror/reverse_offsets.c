@@ -2,6 +2,7 @@
  * looks at all selected groups, because a repeated command does not know which were deleted. */
 #include "broker/admin/report/group.h"
 #include "broker/cli/cmd/mirror/reverse.h"
+#include "proto/base/scoped.h"
 
 enum { GRACE_MS = 20000 }; /* for the coordinators there to load */
 
@@ -41,9 +42,8 @@ static int read_offsets(struct cli_reversal *r, struct cli_mirror_run *side, jso
 {
     struct cli_group *groups = NULL;
     size_t count = 0;
-    struct kb_arena arena;
-    json_t *all = json_object();
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
+    json_auto_t *all = json_object();
     int code = cli_reversal_load_groups(r, side, &arena, &groups, &count);
     for (size_t i = 0; code == CLI_OK && i < count; i++) {
         if (groups[i].result == 0)
@@ -55,9 +55,7 @@ static int read_offsets(struct cli_reversal *r, struct cli_mirror_run *side, jso
     }
     if (code == CLI_OK)
         *ret = json_incref(all);
-    json_decref(all);
     (void)cli_groups_free(groups, count);
-    kb_arena_release(&arena);
     return code;
 }
 

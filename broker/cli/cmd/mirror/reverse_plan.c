@@ -3,6 +3,7 @@
 
 #include "broker/cli/cmd/mirror/reverse.h"
 #include "broker/cli/cmd/topic.h"
+#include "proto/base/scoped.h"
 
 enum { LOGS_MS = 10000 };
 
@@ -89,13 +90,12 @@ static int read_retention(struct cli_mirror_run *side, const struct kc_topic_log
                           int64_t *retention_ms)
 {
     const struct kw_describe_configs_response_result *all = NULL;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     bool compacted = false;
     for (size_t i = 0; logs->complete && i < logs->topic->partitions; i++)
         compacted |= logs->partitions[i].leader->compacted;
     if (!compacted)
         return CLI_OK;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     cli_client_renew(&side->client);
     int code = cli_topic_configs(&side->client, &arena,
                                  cli_mirror_text(side, kw_str_of(logs->topic->name)), &all);
@@ -110,7 +110,6 @@ static int read_retention(struct cli_mirror_run *side, const struct kc_topic_log
             cli_parse_number(cli_mirror_text(side, limit->value), 0, INT64_MAX, &ms))
             *retention_ms = MIN(*retention_ms, ms);
     }
-    kb_arena_release(&arena);
     return code;
 }
 

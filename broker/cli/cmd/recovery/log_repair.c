@@ -8,6 +8,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/report/client_text.h"
+#include "proto/cluster/field.h"
 
 enum {
     ARENA_BYTES = 1 << 30,
@@ -48,8 +49,7 @@ static bool parse_decision(const char *text, Kvorum__LostTransaction *ret)
     (void)kb_free(id);
     for (uint32_t o = KC_TXN_OPEN; equals != NULL && o < KC_TXN_COUNT_; o++) {
         if (strcmp(equals + 1, cli_repair_outcome_name(o)) == 0) {
-            ret->has_outcome = true;
-            ret->outcome = o;
+            KC_SET(ret, outcome, o);
         }
     }
     return ret->has_producer_id && ret->has_outcome;
@@ -71,8 +71,7 @@ static int parse_arguments(struct command *c)
         }
     }
     c->request.topic = c->r.topic;
-    c->request.has_partition = true;
-    c->request.partition = c->r.partition;
+    KC_SET(&c->request, partition, c->r.partition);
     return CLI_OK;
 }
 
@@ -244,10 +243,9 @@ static const Kvorum__LogRepairResponse *request_loss(struct command *c,
     struct cli_calls calls = {.security = c->r.args->security};
     Kvorum__LogRepairRequest request = c->request;
     Kvorum__LogRepairRequest__Loss loss = KVORUM__LOG_REPAIR_REQUEST__LOSS__INIT;
-    loss.has_from_offset = loss.has_to_offset = loss.has_dry_run = true;
-    loss.from_offset = span.from;
-    loss.to_offset = span.to;
-    loss.dry_run = dry_run;
+    KC_SET(&loss, from_offset, span.from);
+    KC_SET(&loss, to_offset, span.to);
+    KC_SET(&loss, dry_run, dry_run);
     loss.transactions = c->decision_list;
     loss.n_transactions = c->decision_count;
     request.action_case = KVORUM__LOG_REPAIR_REQUEST__ACTION_LOSS;
@@ -404,9 +402,8 @@ static bool accept_tiered_loss(struct command *c, struct cli_span span)
     Kvorum__LogRepairRequest request = c->request;
     Kvorum__CorruptRange range = KVORUM__CORRUPT_RANGE__INIT;
     struct cli_span first = span;
-    range.has_from_offset = range.has_to_offset = true;
-    range.from_offset = span.from;
-    range.to_offset = span.to;
+    KC_SET(&range, from_offset, span.from);
+    KC_SET(&range, to_offset, span.to);
     request.action_case = KVORUM__LOG_REPAIR_REQUEST__ACTION_TIERED_LOSS;
     request.tiered_loss = &range;
     do {

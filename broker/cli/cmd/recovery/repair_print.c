@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "broker/cli/cmd/recovery/log_repair.h"
+#include "proto/base/scoped.h"
 
 const char *cli_repair_outcome_name(uint32_t outcome)
 {
@@ -112,14 +113,13 @@ void cli_repair_print_accepted(const struct cli_repair *r)
 {
     for (size_t i = 0; !r->args->json && i < r->accepted.count; i++) {
         const struct cli_repair_loss *loss = &r->accepted.items[i];
-        struct kb_buf stray = {0};
+        KB_SCOPED_BUF stray = {0};
         kw_escape_controls(kw_str_of(loss->response->stray_log), &stray);
         cli_print(r->args->out,
                   "%s offsets %" PRId64 " to %" PRId64
                   ". Node %d keeps the corrupt segment in %.*s\n",
                   loss->response->restored ? "Restored" : "Gave up", loss->span.from,
                   loss->span.to - 1, loss->node_id, (int)stray.size, (const char *)stray.data);
-        kb_buf_release(&stray);
     }
 }
 

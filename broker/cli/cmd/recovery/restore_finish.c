@@ -1,6 +1,8 @@
 /* The end of a restore from the trash or from stray logs: leaders, and a check against the plan. */
 #include "broker/cli/cmd/trash.h"
 #include "broker/cli/cmd/recovery/unclean.h"
+#include "proto/base/scoped.h"
+#include "proto/cluster/field.h"
 
 /* ---- waiting for leaders ---- */
 
@@ -12,7 +14,7 @@ static int describe(struct cli_client *c, struct kb_arena *arena, const char *na
     const Kvorum__TrashResponse *got = NULL;
     list.n_live = 1;
     list.live = (char **)(uintptr_t)&name;
-    list.has_only_live = list.only_live = 1;
+    KC_SET(&list, only_live, true);
     request.kind_case = KVORUM__TRASH_REQUEST__KIND_LIST;
     request.list = &list;
     int r = cli_trash_call(c, arena, "cannot describe the topic", CLI_ANY_NODE, &request, &got);
@@ -54,9 +56,8 @@ static struct progress progress_of(const struct cli_client *c, const Kvorum__Tra
 static int wait_for_leaders(struct cli_client *c, const char *name, struct progress *ret)
 {
     uint64_t deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = CLI_OK;
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     do {
         const Kvorum__TrashTopic *t = NULL;
         kb_arena_reset(&arena);
@@ -67,7 +68,6 @@ static int wait_for_leaders(struct cli_client *c, const char *name, struct progr
             *ret = progress_of(c, t);
         c->deadline_ms = deadline_ms;
     } while (r == CLI_OK && ret->electing > 0 && cli_client_pause(c));
-    kb_arena_release(&arena);
     return r;
 }
 

@@ -1,5 +1,6 @@
 /* kvorum stray restore: makes a new topic of stray logs. It never merges one into a live log. */
 #include "broker/cli/cmd/trash.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/status.pb-c.h"
 #include "proto/cluster/unpack.h"
 
@@ -89,8 +90,7 @@ static int inspect_node(struct restore *r, int32_t node_id, const Kvorum__StrayL
                 r->strays[0]->name, s->name);
             return CLI_FAILED;
         }
-        s->has_node_id = 1;
-        s->node_id = node_id;
+        KC_SET(s, node_id, node_id);
         offer(r, s);
     }
     return result;

@@ -5,6 +5,7 @@
 
 #include "broker/admin/report/cluster.h"
 #include "broker/cli/cmd/recovery/unclean_private.h"
+#include "proto/cluster/field.h"
 
 enum {
     ITEMS_MAX = 2000,   /* per request */
@@ -53,14 +54,12 @@ static void fill_item(const struct unclean_row *row, Kvorum__ElectRequest__Item 
 {
     kvorum__elect_request__item__init(ret);
     ret->topic = kc_str(row->item.topic);
-    ret->has_partition = ret->has_node_id = true;
-    ret->partition = row->item.partition;
-    ret->node_id = row->item.node;
+    KC_SET(ret, partition, row->item.partition);
+    KC_SET(ret, node_id, row->item.node);
     if (row->plan == NULL)
         return;
-    ret->has_leader = ret->has_leader_epoch = true;
-    ret->leader = row->plan->leader;
-    ret->leader_epoch = row->plan->leader_epoch;
+    KC_SET(ret, leader, row->plan->leader);
+    KC_SET(ret, leader_epoch, row->plan->leader_epoch);
 }
 
 static int send_request(struct election *e, Kvorum__ElectRequest *request,

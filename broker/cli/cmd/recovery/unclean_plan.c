@@ -5,6 +5,7 @@
 #include "broker/cli/cmd/recovery/unclean_private.h"
 #include "broker/admin/report/cluster.h"
 #include "broker/admin/report/rejoin.h"
+#include "proto/base/scoped.h"
 
 enum { FOLD_MIN = 10 }; /* partitions of one topic */
 
@@ -199,12 +200,11 @@ static void print_groups(const struct cli_args *args, const struct unclean_plan 
     struct libscols_table *t = cli_table_new(args, columns);
     for (size_t i = 0; i < plan->groups_count; i++) {
         const struct unclean_group *g = &plan->groups[i];
-        struct kb_buf name = {0};
+        KB_SCOPED_BUF name = {0};
         kw_escape_controls(g->name, &name);
         cli_table_row(t, "%.*s\t%s\t%d\t%" PRId64 "\t%" PRId64, (int)name.size,
                       name.size > 0 ? (const char *)name.data : "", g->row->item.topic,
                       g->row->item.partition, g->offset, unclean_winner(g->row)->log_end);
-        kb_buf_release(&name);
     }
     cli_table_print(t);
 }

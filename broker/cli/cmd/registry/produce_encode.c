@@ -2,6 +2,7 @@
 #include "broker/cli/cmd/records.h"
 #include "broker/admin/registry/registry.h"
 #include "broker/admin/report/client_text.h"
+#include "proto/base/scoped.h"
 
 struct encoder {
     const char *field;
@@ -57,16 +58,14 @@ static int load(struct cli_registry *r, struct encoder *e)
 static int load_both(const struct cli_args *args, struct encoding *e)
 {
     struct cli_client client;
-    struct kb_arena arena;
+    KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct cli_registry r = {.client = &client, .arena = &arena};
-    kb_arena_init(&arena, CLI_ARENA_BYTES);
     int code = cli_client_init(&client, args);
     if (code == CLI_OK)
         code = load(&r, &e->key);
     if (code == CLI_OK)
         code = load(&r, &e->value);
     cli_client_release(&client);
-    kb_arena_release(&arena);
     return code;
 }
 

@@ -192,10 +192,8 @@ static bool change_settings(struct cli_registry *r, const struct cli_args *args)
 
 static bool has_level(const char *config)
 {
-    json_t *o = cli_registry_object(config);
-    bool has = json_is_string(json_object_get(o, "compatibilityLevel"));
-    json_decref(o);
-    return has;
+    json_auto_t *o = cli_registry_object(config);
+    return json_is_string(json_object_get(o, "compatibilityLevel"));
 }
 
 static void add_setting(json_t *rows, const char *name, const char *value, bool own, bool global)

@@ -8,8 +8,8 @@
 static const char *type_of_json(const char *path, const char *text)
 {
     json_error_t error;
-    json_t *o = json_loads(text, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL,
-                           &error);
+    json_auto_t *o = json_loads(text, JSON_DECODE_ANY | JSON_DECODE_INT_AS_REAL | JSON_ALLOW_NUL,
+                                &error);
     const char *type = cli_json_text(o, "type");
     bool avro = strcmp(type, "record") == 0 || strcmp(type, "enum") == 0;
     bool json = strcmp(type, "object") == 0 || json_object_get(o, "$schema") != NULL;
@@ -20,7 +20,6 @@ static const char *type_of_json(const char *path, const char *text)
         cli_error(
             "%s: \"type\" is not \"record\", \"enum\" or \"object\". Give --type avro or json",
             path);
-    json_decref(o);
     return avro ? "AVRO" : json ? "JSON" : NULL;
 }
 
