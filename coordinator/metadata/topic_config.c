@@ -183,9 +183,9 @@ static const struct meta_key KEYS[META_TOPIC_KEY_COUNT_] = {
                  "Random part taken off segment.ms, so that segments do not roll together."),
     [META_SEGMENT_MS] = LONG_KEY("segment.ms", "604800000", 1, "log.roll.ms",
                                  "Age at which a segment is closed, in milliseconds."),
-    [META_UNCLEAN_LEADER_ELECTION] = BOOL_KEY(
-        "unclean.leader.election.enable", "unclean.leader.election.enable",
-        "When no eligible replica is left, elect one that may lack acknowledged records. "),
+    [META_UNCLEAN_LEADER_ELECTION] =
+        BOOL_KEY("unclean.leader.election.enable", "unclean.leader.election.enable",
+                 "When no eligible replica is left, elect one that may lack acknowledged records."),
     [META_DELIVERY_DELAY_MS] =
         {.info = {.name = "kvorum.delivery.delay.ms",
                   .type = META_TYPE_LONG,
