@@ -248,8 +248,7 @@ static void list_strays(struct node_request *rq, struct node_dir *d,
         kvorum__stray_log__init(&logs[i]);
         logs[i].name = s->name;
         logs[i].log_dir = kc_str(d->path);
-        logs[i].has_size_bytes = true;
-        logs[i].size_bytes = s->size_bytes;
+        KC_SET(&logs[i], size_bytes, s->size_bytes);
         if (s->error == -KB_EEXIST)
             logs[i].error = kc_str("it holds files that Kvorum did not create; move them out");
         else if (s->error < 0)

@@ -59,10 +59,9 @@ static void describe_ranges(struct call *c, const struct log *log)
         (void)log_range_next(log, range.to, &range);
         char *path = log_segment_path(log_dir_path(log), range.segment_base, ".log");
         kvorum__corrupt_range__init(item);
-        item->has_from_offset = item->has_to_offset = item->has_size_bytes = true;
-        item->from_offset = range.from;
-        item->to_offset = range.to;
-        item->size_bytes = range.size_bytes;
+        KC_SET(item, from_offset, range.from);
+        KC_SET(item, to_offset, range.to);
+        KC_SET(item, size_bytes, range.size_bytes);
         item->file = kc_str(api_text(c->rq, kw_str_of(path)));
         (void)kb_free(path);
     }
@@ -76,10 +75,9 @@ static void describe_loss(struct call *c, const struct log_loss *loss, int resul
     for (size_t i = 0; i < loss->txn_count && !c->rq->arena.failed; i++) {
         Kvorum__LostTransaction *item = out->transactions[out->n_transactions++] = &items[i];
         kvorum__lost_transaction__init(item);
-        item->has_producer_id = item->has_first_offset = item->has_outcome = true;
-        item->producer_id = loss->txns[i].producer_id;
-        item->first_offset = loss->txns[i].first_offset;
-        item->outcome = loss->txns[i].outcome;
+        KC_SET(item, producer_id, loss->txns[i].producer_id);
+        KC_SET(item, first_offset, loss->txns[i].first_offset);
+        KC_SET(item, outcome, loss->txns[i].outcome);
     }
     out->has_restored = out->restored = loss->restored;
     if (result == 0 && loss->stray_dir != NULL)
@@ -92,19 +90,17 @@ static void respond(struct call *c)
     Kvorum__LogRepairResponse *out = &c->response;
     const struct meta_partition *m = meta_image_partition(n->image, &c->topic_id, c->index);
     struct node_partition *p = node_partition_find(n, &c->topic_id, c->index);
-    out->has_topic_id = true;
-    out->topic_id = (ProtobufCBinaryData){sizeof(c->topic_id.bytes), c->topic_id.bytes};
+    KC_SET(out, topic_id, (ProtobufCBinaryData){sizeof(c->topic_id.bytes), c->topic_id.bytes});
     out->replicas = m != NULL ? api_new_array(c->rq, int32_t, m->replicas_count) : NULL;
     for (size_t i = 0; out->replicas != NULL && i < m->replicas_count; i++)
         out->replicas[out->n_replicas++] = m->replicas[i];
     if (node_repair_command_can_run(p)) {
-        out->has_open = out->has_leader = out->has_log_start = out->has_log_end = true;
-        out->has_obstacle = out->has_producers_incomplete = out->open = true;
-        out->leader = node_partition_role(p) == REP_LEADER;
-        out->log_start = log_start_offset(node_partition_log(p));
-        out->log_end = node_partition_log_end(p);
-        out->obstacle = obstacle_of(p);
-        out->producers_incomplete = log_producers_are_incomplete(node_partition_log(p));
+        KC_SET(out, open, true);
+        KC_SET(out, leader, node_partition_role(p) == REP_LEADER);
+        KC_SET(out, log_start, log_start_offset(node_partition_log(p)));
+        KC_SET(out, log_end, node_partition_log_end(p));
+        KC_SET(out, obstacle, obstacle_of(p));
+        KC_SET(out, producers_incomplete, log_producers_are_incomplete(node_partition_log(p)));
         describe_ranges(c, node_partition_log(p));
         NODE_CALL_HOOKS(n, repair, c->rq, p, out);
     }

@@ -15,7 +15,4 @@ bool api_private_admit(struct node_request *rq, enum kw_acl_operation operation,
 void api_elect(struct node_request *rq);
 void api_log_repair(struct node_request *rq);
 
-/* Sets an optional field of a response. */
-#define API_SET(message, field, v) ((message)->has_##field = true, (message)->field = (v))
-
 #endif

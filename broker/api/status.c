@@ -54,8 +54,6 @@ struct status_build {
     Kvorum__StatusResponse resp;
 };
 
-#define SET API_SET
-
 static uint64_t age(const struct status_build *b, uint64_t at_ms)
 {
     return b->now_ms > at_ms ? b->now_ms - at_ms : 0;
@@ -93,13 +91,13 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
     if (w == NULL)
         return NULL;
     kvorum__status_broker__init(w);
-    SET(w, node_id, from->id);
-    SET(w, fenced, from->fenced);
-    SET(w, stopping, from->stopping);
-    SET(w, controller_only, from->controller_only);
-    SET(w, controller_role, has_controller_role(b->n, from));
-    SET(w, cordoned, meta_broker_cordoned(b->n->image, from->id));
-    SET(w, epoch, from->epoch);
+    KC_SET(w, node_id, from->id);
+    KC_SET(w, fenced, from->fenced);
+    KC_SET(w, stopping, from->stopping);
+    KC_SET(w, controller_only, from->controller_only);
+    KC_SET(w, controller_role, has_controller_role(b->n, from));
+    KC_SET(w, cordoned, meta_broker_cordoned(b->n->image, from->id));
+    KC_SET(w, epoch, from->epoch);
     w->rack = from->rack;
     w->endpoints = pointers(b, from->endpoints_count);
     for (size_t i = 0; !b->refused && i < from->endpoints_count; i++) {
@@ -109,7 +107,7 @@ static Kvorum__StatusBroker *make_broker(struct status_build *b, const struct me
         kvorum__status_endpoint__init(e);
         e->listener = from->endpoints[i].listener;
         e->host = from->endpoints[i].host;
-        SET(e, port, from->endpoints[i].port);
+        KC_SET(e, port, from->endpoints[i].port);
         w->endpoints[w->n_endpoints++] = e;
     }
     return w;
@@ -135,25 +133,25 @@ static Kvorum__StatusPeer *make_peer(struct status_build *b, struct node_peer *p
     if (w == NULL)
         return NULL;
     kvorum__status_peer__init(w);
-    SET(w, node_id, p->id);
+    KC_SET(w, node_id, p->id);
     w->host = p->host;
-    SET(w, port, p->port);
-    SET(w, voter, p->voter);
-    SET(w, control_open, link_open(p, NODE_CONTROL));
-    SET(w, data_open, link_open(p, NODE_DATA));
-    SET(w, dead, p->dead);
-    SET(w, data_stalls, p->data_stalls);
+    KC_SET(w, port, p->port);
+    KC_SET(w, voter, p->voter);
+    KC_SET(w, control_open, link_open(p, NODE_CONTROL));
+    KC_SET(w, data_open, link_open(p, NODE_DATA));
+    KC_SET(w, dead, p->dead);
+    KC_SET(w, data_stalls, p->data_stalls);
     if (p->refusal_ms != 0 && age(b, p->refusal_ms) < node_silence_ms(b->n))
         w->refusal = p->refusal;
     w->failure = kc_str(node_route_failure(p, NODE_CONTROL));
     /* Brokers that are not controllers have no control link to each other. */
     uint64_t heard_ms = w->control_open || p->heard_ms > p->seen_ms ? p->heard_ms : p->seen_ms;
     if (heard_ms != 0)
-        SET(w, heard_age_ms, age(b, heard_ms));
+        KC_SET(w, heard_age_ms, age(b, heard_ms));
     if (known != NULL && known->last_ack_ms != 0) {
-        SET(w, end_index, known->end_index);
+        KC_SET(w, end_index, known->end_index);
         if (known->last_caught_up_ms != 0)
-            SET(w, caught_up_age_ms, age(b, known->last_caught_up_ms));
+            KC_SET(w, caught_up_age_ms, age(b, known->last_caught_up_ms));
     }
     return w;
 }
@@ -194,18 +192,18 @@ static Kvorum__StatusReplica *make_replica(struct status_build *b,
     if (w == NULL)
         return NULL;
     kvorum__status_replica__init(w);
-    SET(w, node_id, from->node_id);
-    SET(w, in_isr, from->in_isr);
-    SET(w, in_elr, from->in_elr);
-    SET(w, log_end, from->log_end);
-    SET(w, durable, from->durable);
+    KC_SET(w, node_id, from->node_id);
+    KC_SET(w, in_isr, from->in_isr);
+    KC_SET(w, in_elr, from->in_elr);
+    KC_SET(w, log_end, from->log_end);
+    KC_SET(w, durable, from->durable);
     if (from->heard_ms != 0)
-        SET(w, heard_age_ms, age(b, from->heard_ms));
+        KC_SET(w, heard_age_ms, age(b, from->heard_ms));
     if (from->caught_up_ms != 0)
-        SET(w, caught_up_age_ms, age(b, from->caught_up_ms));
+        KC_SET(w, caught_up_age_ms, age(b, from->caught_up_ms));
     if (from->left_reason != REP_LEFT_NOT) {
         w->left_reason = kc_str(rep_left_reason_name(from->left_reason));
-        SET(w, left_age_ms, age(b, from->left_ms));
+        KC_SET(w, left_age_ms, age(b, from->left_ms));
     }
     return w;
 }
@@ -216,11 +214,11 @@ static void fill_local(struct status_build *b, Kvorum__StatusPartition *w,
     struct rep_inspect in;
     node_partition_replication(local, b->now_ms, &in);
     w->state = kc_str(rep_state_name(in.state));
-    SET(w, log_start, node_partition_log_start(local));
-    SET(w, log_end, in.log_end);
-    SET(w, durable, in.durable);
-    SET(w, high_watermark, in.high_watermark);
-    SET(w, size_bytes, node_partition_size_bytes(local));
+    KC_SET(w, log_start, node_partition_log_start(local));
+    KC_SET(w, log_end, in.log_end);
+    KC_SET(w, durable, in.durable);
+    KC_SET(w, high_watermark, in.high_watermark);
+    KC_SET(w, size_bytes, node_partition_size_bytes(local));
     if (in.state != REP_LEADER)
         return;
     w->peers = pointers(b, in.n_peers);
@@ -246,7 +244,7 @@ static void list_partition(struct status_build *b, const struct meta_partition *
                            struct node_partition *local)
 {
     if (b->resp.n_partitions >= STATUS_PARTITIONS_MAX) {
-        SET(&b->resp, partitions_cut, true);
+        KC_SET(&b->resp, partitions_cut, true);
         return;
     }
     Kvorum__StatusPartition *w = array(b, 1, sizeof(*w));
@@ -254,11 +252,11 @@ static void list_partition(struct status_build *b, const struct meta_partition *
         return;
     kvorum__status_partition__init(w);
     w->topic = p->topic->name;
-    SET(w, index, p->index);
-    SET(w, leader, p->leader);
-    SET(w, leader_epoch, p->leader_epoch);
-    SET(w, partition_epoch, p->partition_epoch);
-    SET(w, min_isr, meta_min_isr(b->n->image, p));
+    KC_SET(w, index, p->index);
+    KC_SET(w, leader, p->leader);
+    KC_SET(w, leader_epoch, p->leader_epoch);
+    KC_SET(w, partition_epoch, p->partition_epoch);
+    KC_SET(w, min_isr, meta_min_isr(b->n->image, p));
     w->replicas = p->replicas;
     w->n_replicas = p->replicas_count;
     w->original = p->original;
@@ -268,7 +266,7 @@ static void list_partition(struct status_build *b, const struct meta_partition *
     w->elr = p->elr;
     w->n_elr = p->elr_count;
     if (awaits_last_leader(b->n->image, p))
-        SET(w, awaited_leader, p->last_leader.id);
+        KC_SET(w, awaited_leader, p->last_leader.id);
     if (local != NULL && node_partition_status(local).has_log)
         fill_local(b, w, local);
     b->resp.partitions[b->resp.n_partitions++] = w;
@@ -304,7 +302,7 @@ static void summarize_partition(struct status_build *b, const struct meta_partit
     uint64_t hash = placement_hash(b, p);
     struct placement *same = kb_map_get(&b->placements, hash);
     if (same != NULL && same->listed >= SUMMARY_NAMES && p->leader >= 0) {
-        SET(same->last, folded, same->last->folded + 1);
+        KC_SET(same->last, folded, same->last->folded + 1);
         return;
     }
     list_partition(b, p, NULL);
@@ -369,17 +367,17 @@ static void fill_raft(struct status_build *b)
     const struct raft_core *core = node_quorum_core(b->n);
     Kvorum__StatusResponse *r = &b->resp;
     struct raft_status s;
-    SET(r, leader_id, -1);
-    SET(r, applied_index, node_quorum_applied(b->n));
+    KC_SET(r, leader_id, -1);
+    KC_SET(r, applied_index, node_quorum_applied(b->n));
     if (core == NULL)
         return; /* takes no part yet */
     raft_core_status(core, &s);
     r->role = kc_str(raft_role_name(s.role));
-    SET(r, term, s.term);
-    SET(r, leader_id, node_quorum_leader_id(b->n));
-    SET(r, commit_index, s.commit_index);
-    SET(r, last_index, s.last_index);
-    SET(r, in_office, node_quorum_is_leader(b->n));
+    KC_SET(r, term, s.term);
+    KC_SET(r, leader_id, node_quorum_leader_id(b->n));
+    KC_SET(r, commit_index, s.commit_index);
+    KC_SET(r, last_index, s.last_index);
+    KC_SET(r, in_office, node_quorum_is_leader(b->n));
 }
 
 /* Those of the metadata log; before it tells, those of the configuration. */
@@ -397,7 +395,7 @@ static void fill_voters(struct status_build *b)
         if (id >= 0)
             b->resp.voters[b->resp.n_voters++] = id;
     }
-    SET(&b->resp, hears_controller, node_image_is(b->n, NODE_IMAGE_LEASED));
+    KC_SET(&b->resp, hears_controller, node_image_is(b->n, NODE_IMAGE_LEASED));
     b->resp.unreachable_voters = array(b, NODE_VOTERS_MAX, sizeof(int32_t));
     if (!b->refused)
         b->resp.n_unreachable_voters =
@@ -415,7 +413,7 @@ static void fill_unknown_servers(struct status_build *b)
             continue;
         kvorum__status_bootstrap_server__init(w);
         w->host = config->voters[i].host;
-        SET(w, port, config->voters[i].port);
+        KC_SET(w, port, config->voters[i].port);
         w->refusal = kc_str(node_discovery_refusal(b->n, i));
         w->obstacle = kc_str(node_discovery_obstacle(b->n, i));
         b->resp.unknown_servers[b->resp.n_unknown_servers++] = w;
@@ -434,9 +432,9 @@ static void fill_listeners(struct status_build *b)
             return;
         kvorum__status_listener__init(w);
         w->name = l->name;
-        SET(w, exposed, l->exposed);
+        KC_SET(w, exposed, l->exposed);
         if (expiry_ms != 0)
-            SET(w, certificate_left_ms, expiry_ms - kb_env_wall_ms(b->n->env));
+            KC_SET(w, certificate_left_ms, expiry_ms - kb_env_wall_ms(b->n->env));
         b->resp.listeners[b->resp.n_listeners++] = w;
     }
 }
@@ -454,12 +452,12 @@ static void fill_features(struct status_build *b)
         kvorum__status_feature__init(w);
         w->name = kc_str(meta_feature_table[id].name);
         /* Not the image's: after a restart without a quorum, the log is not replayed. */
-        SET(w, finalized, node_required_levels(b->n).level[id]);
-        SET(w, level_min, own.range[id].min);
-        SET(w, level_max, own.range[id].max);
+        KC_SET(w, finalized, node_required_levels(b->n).level[id]);
+        KC_SET(w, level_min, own.range[id].min);
+        KC_SET(w, level_max, own.range[id].max);
         if (w->finalized < w->level_max)
-            SET(w, blocker,
-                meta_feature_blocker(b->n->image, (enum meta_feature_id)id, own.range[id].max));
+            KC_SET(w, blocker,
+                   meta_feature_blocker(b->n->image, (enum meta_feature_id)id, own.range[id].max));
         b->resp.features[b->resp.n_features++] = w;
     }
 }
@@ -514,25 +512,25 @@ static Kvorum__StatusEvent *make_event(struct status_build *b, const struct node
     if (w == NULL)
         return NULL;
     kvorum__status_event__init(w);
-    SET(w, sequence, from->sequence);
+    KC_SET(w, sequence, from->sequence);
     w->kind = kc_str(node_event_kind_name(from->kind));
-    SET(w, age_ms, age(b, from->mono_ms));
-    SET(w, wall_ms, from->wall_ms);
+    KC_SET(w, age_ms, age(b, from->mono_ms));
+    KC_SET(w, wall_ms, from->wall_ms);
     if (from->node_id >= 0)
-        SET(w, node_id, from->node_id);
+        KC_SET(w, node_id, from->node_id);
     if (from->other_id >= 0)
-        SET(w, other_id, from->other_id);
+        KC_SET(w, other_id, from->other_id);
     if (from->term > 0)
-        SET(w, term, from->term);
+        KC_SET(w, term, from->term);
     if (from->count > 0)
-        SET(w, count, from->count);
+        KC_SET(w, count, from->count);
     if (from->silent_ms >= 0)
-        SET(w, silent_ms, (uint64_t)from->silent_ms);
+        KC_SET(w, silent_ms, (uint64_t)from->silent_ms);
     w->reason = from->reason != NULL ? kc_str(from->reason) : NULL;
     if (from->topic == NULL)
         return w;
     w->topic = from->topic;
-    SET(w, partition, from->partition);
+    KC_SET(w, partition, from->partition);
     return w;
 }
 
@@ -559,10 +557,10 @@ static void fill_limits(struct status_build *b)
         w->key = kc_str(info->key);
         w->effect = kc_str(info->effect);
         w->client = hits->client[0] != 0 ? kc_str(hits->client) : NULL;
-        SET(w, outage, info->outage);
-        SET(w, value, hits->value);
-        SET(w, hits, hits->count);
-        SET(w, age_ms, age(b, hits->last_ms));
+        KC_SET(w, outage, info->outage);
+        KC_SET(w, value, hits->value);
+        KC_SET(w, hits, hits->count);
+        KC_SET(w, age_ms, age(b, hits->last_ms));
         b->resp.limits[b->resp.n_limits++] = w;
     }
 }
@@ -580,7 +578,7 @@ static void fill_notices(struct status_build *b)
         kvorum__status_notice__init(w);
         w->key = notice->key;
         w->text = notice->text;
-        SET(w, problem, notice->severity == NODE_NOTICE_PROBLEM);
+        KC_SET(w, problem, notice->severity == NODE_NOTICE_PROBLEM);
         b->resp.notices[b->resp.n_notices++] = w;
     }
 }
@@ -592,10 +590,10 @@ static void fill_settings(struct status_build *b)
     Kvorum__StatusResponse *r = &b->resp;
     r->configured_cluster_id = config->cluster_id;
     r->log_dir = config->log_dir;
-    SET(r, default_replication_factor, (uint32_t)config->default_replication_factor);
-    SET(r, offsets_replication_factor, (uint32_t)config->offsets_topic_replication_factor);
+    KC_SET(r, default_replication_factor, (uint32_t)config->default_replication_factor);
+    KC_SET(r, offsets_replication_factor, (uint32_t)config->offsets_topic_replication_factor);
     if (offsets != NULL && offsets->partitions_count > 0)
-        SET(r, offsets_replicas, (uint32_t)meta_replication_factor(offsets->partitions[0]));
+        KC_SET(r, offsets_replicas, (uint32_t)meta_replication_factor(offsets->partitions[0]));
 }
 
 static void fill_cleanup_defaults(struct status_build *b)
@@ -629,24 +627,24 @@ static void fill_self(struct status_build *b)
         kb_uuid_format(&n->directory_id, directory);
     else
         b->refused = true;
-    SET(r, node_id, n->config.node_id);
+    KC_SET(r, node_id, n->config.node_id);
     r->state = kc_str(node_state_name(node_state(n)));
     r->version = n->config.version;
-    SET(r, uptime_ms, age(b, n->started_ms));
+    KC_SET(r, uptime_ms, age(b, n->started_ms));
     r->cluster_id = n->cluster_id;
-    SET(r, bootstrap_id, node_quorum_founding_id(n));
+    KC_SET(r, bootstrap_id, node_quorum_founding_id(n));
     r->directory_id = directory;
-    SET(r, incarnation, n->process_id);
-    SET(r, wall_ms, kb_env_wall_ms(n->env));
-    SET(r, clock_error_ms, node_clock_error_ms(n));
-    SET(r, awaits_agreement, node_awaits_agreement(n));
+    KC_SET(r, incarnation, n->process_id);
+    KC_SET(r, wall_ms, kb_env_wall_ms(n->env));
+    KC_SET(r, clock_error_ms, node_clock_error_ms(n));
+    KC_SET(r, awaits_agreement, node_awaits_agreement(n));
     if (node_defaults_awaited_id(n) >= 0)
-        SET(r, awaited_node_id, node_defaults_awaited_id(n));
-    SET(r, held_defaults, node_defaults_held_count(n));
+        KC_SET(r, awaited_node_id, node_defaults_awaited_id(n));
+    KC_SET(r, held_defaults, node_defaults_held_count(n));
     r->has_expiry_delay_ms = node_clock_held_ms(n, &r->expiry_delay_ms);
-    SET(r, replicas_catching_up, node_replicas_catching_up(n));
-    SET(r, disk_slow, node_disk_is_slow(n));
-    SET(r, disk_full, node_lifecycle_disk_is_full(n));
+    KC_SET(r, replicas_catching_up, node_replicas_catching_up(n));
+    KC_SET(r, disk_slow, node_disk_is_slow(n));
+    KC_SET(r, disk_full, node_lifecycle_disk_is_full(n));
     api_status_threads(b->rq, r);
 }
 
@@ -712,9 +710,10 @@ static bool may_describe(const struct node_request *rq, const Kvorum__StatusRequ
 static void respond_denied(struct node_request *rq)
 {
     Kvorum__StatusResponse resp = KVORUM__STATUS_RESPONSE__INIT;
-    SET(&resp, node_id, rq->node->config.node_id);
+    KC_SET(&resp, node_id, rq->node->config.node_id);
     resp.state = kc_str(node_state_name(node_state(rq->node)));
-    SET(&resp, replicas_catching_up, node_replicas_catching_up(rq->node) > 0); /* no count for it */
+    KC_SET(&resp, replicas_catching_up,
+           node_replicas_catching_up(rq->node) > 0); /* no count for it */
     resp.denied = kc_str(node_image_is(rq->node, NODE_IMAGE_JOINED)
                              ? "the request needs the Describe permission on the cluster"
                              : "only super.users may ask a node that has not joined the cluster");

@@ -39,7 +39,7 @@ static Kvorum__StatusNotice *make_notice(struct kb_arena *arena, const struct no
     kvorum__status_notice__init(w);
     w->key = kc_str("corrupt-log");
     w->text = kb_arena_strndup(arena, text, strlen(text));
-    w->has_problem = w->problem = true;
+    KC_SET(w, problem, true);
     (void)kb_free(text);
     (void)kb_free(file);
     return w;

@@ -117,9 +117,9 @@ static void add_scan(struct node_dir *d, Kvorum__StatusVolume *w, Kvorum__Status
     }
     if (report->volume.path == NULL || d->state == NODE_DIR_FAILED)
         return;
-    w->has_total_bytes = w->has_free_bytes = w->has_stray_bytes = true;
-    w->total_bytes = report->volume.total_bytes;
-    w->free_bytes = report->volume.free_bytes;
+    w->has_stray_bytes = true;
+    KC_SET(w, total_bytes, report->volume.total_bytes);
+    KC_SET(w, free_bytes, report->volume.free_bytes);
     for (size_t i = 0; i < report->strays.count; i++)
         w->stray_bytes += report->strays.items[i].size_bytes;
     resp->has_stray_logs = resp->has_stray_bytes = true;
@@ -127,9 +127,8 @@ static void add_scan(struct node_dir *d, Kvorum__StatusVolume *w, Kvorum__Status
     resp->stray_bytes += w->stray_bytes;
     if (!is_fuller(&report->volume, resp))
         return;
-    resp->has_volume_bytes = resp->has_volume_free_bytes = true;
-    resp->volume_bytes = w->total_bytes;
-    resp->volume_free_bytes = w->free_bytes;
+    KC_SET(resp, volume_bytes, w->total_bytes);
+    KC_SET(resp, volume_free_bytes, w->free_bytes);
 }
 
 static void fill_volumes(struct node *n, struct kb_arena *arena, Kvorum__StatusResponse *resp)

@@ -19,8 +19,7 @@ static Kvorum__StatusHistogram *make_histogram(struct kb_arena *arena, const cha
     w->name = kc_str(name);
     w->counts = memcpy(counts, from->counts, sizeof(from->counts));
     w->n_counts = KB_HISTOGRAM_BUCKETS;
-    w->has_sum_us = true;
-    w->sum_us = from->sum_us;
+    KC_SET(w, sum_us, from->sum_us);
     return w;
 }
 
@@ -54,10 +53,9 @@ static void fill_errors(const struct node *n, struct kb_arena *arena, Kvorum__St
     for (size_t i = 0; all != NULL && m->errors != NULL && i < stats.errors_count; i++) {
         Kvorum__StatusErrors *w = m->errors[m->n_errors++] = &all[i];
         kvorum__status_errors__init(w);
-        w->has_api_key = w->has_error = w->has_count = true;
-        w->api_key = stats.errors[i].api_key;
-        w->error = stats.errors[i].error;
-        w->count = stats.errors[i].count;
+        KC_SET(w, api_key, stats.errors[i].api_key);
+        KC_SET(w, error, stats.errors[i].error);
+        KC_SET(w, count, stats.errors[i].count);
     }
 }
 
@@ -68,10 +66,9 @@ static void add_certificate(struct kb_arena *arena, const struct node_expiry *e,
     if (w == NULL || m->certificates == NULL || e->expiry_ms == 0)
         return;
     kvorum__status_certificate__init(w);
-    w->has_node_id = w->has_expiry_ms = true;
-    w->node_id = e->node_id;
+    KC_SET(w, node_id, e->node_id);
     w->listener = kc_str(e->listener);
-    w->expiry_ms = e->expiry_ms;
+    KC_SET(w, expiry_ms, e->expiry_ms);
     m->certificates[m->n_certificates++] = w;
 }
 
@@ -96,18 +93,16 @@ static void fill_log(Kvorum__StatusLog *w, const struct meta_partition *p,
                      const struct node_partition *local)
 {
     kvorum__status_log__init(w);
-    w->has_index = w->has_log_start = w->has_log_end = w->has_size_bytes = true;
-    w->index = p->index;
-    w->log_start = node_partition_log_start(local);
-    w->log_end = node_partition_log_end(local);
-    w->size_bytes = node_partition_size_bytes(local);
+    KC_SET(w, index, p->index);
+    KC_SET(w, log_start, node_partition_log_start(local));
+    KC_SET(w, log_end, node_partition_log_end(local));
+    KC_SET(w, size_bytes, node_partition_size_bytes(local));
     if (p->leader != node_partition_node(local)->config.node_id)
         return;
-    w->has_high_watermark = w->has_replicas = w->has_isr = w->has_min_isr = true;
-    w->high_watermark = node_partition_high_watermark(local);
-    w->replicas = (uint32_t)meta_replication_factor(p);
-    w->isr = (uint32_t)p->isr_count;
-    w->min_isr = (uint32_t)meta_min_isr(node_partition_node(local)->image, p);
+    KC_SET(w, high_watermark, node_partition_high_watermark(local));
+    KC_SET(w, replicas, (uint32_t)meta_replication_factor(p));
+    KC_SET(w, isr, (uint32_t)p->isr_count);
+    KC_SET(w, min_isr, (uint32_t)meta_min_isr(node_partition_node(local)->image, p));
 }
 
 static Kvorum__StatusTopic *make_topic(struct node_request *rq, const struct meta_topic *topic,
@@ -122,9 +117,9 @@ static Kvorum__StatusTopic *make_topic(struct node_request *rq, const struct met
     kvorum__status_topic__init(w);
     w->name = topic->name;
     w->logs = list;
-    w->has_partitions = w->has_size_bytes = w->has_not_preferred = true;
+    w->has_size_bytes = w->has_not_preferred = true;
     w->has_produce_bytes = w->has_produce_records = w->has_fetch_bytes = true;
-    w->partitions = (uint32_t)topic->partitions_count;
+    KC_SET(w, partitions, (uint32_t)topic->partitions_count);
     for (size_t i = 0; i < topic->partitions_count; i++) {
         const struct meta_partition *p = topic->partitions[i];
         const struct node_partition *local = node_partition_find(rq->node, &topic->id, p->index);
@@ -154,8 +149,7 @@ Kvorum__StatusMetrics *api_status_metrics(struct node_request *rq, const Kvorum_
     if (m == NULL)
         return NULL;
     kvorum__status_metrics__init(m);
-    m->has_topics_total = true;
-    m->topics_total = (uint32_t)meta_image_topics_count(image);
+    KC_SET(m, topics_total, (uint32_t)meta_image_topics_count(image));
     fill_histograms(rq->node, &rq->arena, m);
     fill_errors(rq->node, &rq->arena, m);
     fill_certificates(rq->node, &rq->arena, m);
@@ -175,10 +169,9 @@ void api_status_threads(struct node_request *rq, Kvorum__StatusResponse *r)
         Kvorum__StatusThreads *w = r->threads[r->n_threads++] = &all[i];
         kvorum__status_threads__init(w);
         w->name = kc_str(groups[i].name);
-        w->has_count = w->has_busy_us = w->has_busiest_percent = true;
-        w->count = groups[i].threads;
-        w->busy_us = groups[i].busy_us;
-        w->busiest_percent = groups[i].busiest_percent;
+        KC_SET(w, count, groups[i].threads);
+        KC_SET(w, busy_us, groups[i].busy_us);
+        KC_SET(w, busiest_percent, groups[i].busiest_percent);
     }
 }
 
@@ -194,7 +187,6 @@ void api_status_add_counter(struct node_request *rq, Kvorum__StatusResponse *r, 
     KB_ASSERT(r->n_counters < COUNTERS_MAX);
     kvorum__status_counter__init(w);
     w->name = kc_str(name);
-    w->has_value = true;
-    w->value = value;
+    KC_SET(w, value, value);
     r->counters[r->n_counters++] = w;
 }

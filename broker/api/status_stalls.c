@@ -37,7 +37,7 @@ static void add_follower(Kvorum__StatusStall *s, int32_t id)
 static void add_partition(Kvorum__StatusStall *s, const char *name)
 {
     size_t i = s->n_names < NAMES_MAX ? s->n_names++ : NAMES_MAX;
-    API_SET(s, partitions, s->partitions + 1);
+    KC_SET(s, partitions, s->partitions + 1);
     for (; i > 0 && strncmp(name, "__", 2) != 0 && strncmp(s->names[i - 1], "__", 2) == 0; i--) {
         if (i < NAMES_MAX)
             s->names[i] = s->names[i - 1];

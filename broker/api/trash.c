@@ -1,5 +1,7 @@
 #include "broker/api/trash.h"
 
+#include <stdckdint.h>
+
 #include "broker/node/base/defaults.h"
 #include "broker/api/access/access.h"
 #include "broker/api/log_dirs.h"
@@ -44,7 +46,7 @@ struct meta_trash_period api_trash_period(struct node *n)
 {
     struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
     uint64_t ms = retention_in_effect(n);
-    if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
+    if (ckd_add(&p.expires_ms, p.deleted_ms, ms))
         p.expires_ms = INT64_MAX;
     return p;
 }
@@ -58,9 +60,8 @@ static Kvorum__TrashRange *describe_range(struct node_request *rq, int64_t from,
     if (ret == NULL)
         return NULL;
     kvorum__trash_range__init(ret);
-    ret->has_from_offset = ret->has_to_offset = 1;
-    ret->from_offset = from;
-    ret->to_offset = to;
+    KC_SET(ret, from_offset, from);
+    KC_SET(ret, to_offset, to);
     return ret;
 }
 
@@ -78,9 +79,8 @@ static void describe_deleted(struct node_request *rq, const struct meta_partitio
                              size_t uncordoned, Kvorum__TrashPartition *ret)
 {
     const struct meta_image *image = rq->node->image;
-    ret->has_replication_factor = ret->has_possible_replicas = 1;
-    ret->replication_factor = (uint32_t)meta_trash_replication(p);
-    ret->possible_replicas = (uint32_t)uncordoned;
+    KC_SET(ret, replication_factor, (uint32_t)meta_trash_replication(p));
+    KC_SET(ret, possible_replicas, (uint32_t)uncordoned);
     ret->has_in_bucket = ret->in_bucket = meta_partition_tier(p) != NULL;
     ret->removed = api_new_array(rq, int32_t, p->replicas_count);
     for (size_t i = 0; ret->removed != NULL && i < p->replicas_count; i++) {
@@ -132,14 +132,12 @@ static void describe_partition(struct node_request *rq, const struct meta_partit
         return;
     struct node_partition_status status = node_partition_status(local);
     if (status.to_trash || !status.leaving) {
-        ret->has_size_bytes = 1;
-        ret->size_bytes = node_partition_size_bytes(local);
+        KC_SET(ret, size_bytes, node_partition_size_bytes(local));
     }
     if (status.leaving || !node_partition_is_open(local))
         return;
     struct log_range range;
-    ret->has_end_offset = 1;
-    ret->end_offset = node_partition_usable_end(local);
+    KC_SET(ret, end_offset, node_partition_usable_end(local));
     ret->has_deleted_end = status.deleted_end > 0;
     ret->deleted_end = status.deleted_end;
     ret->has_started_empty = ret->started_empty = status.deleted_end < 0;
@@ -160,12 +158,11 @@ static Kvorum__TrashTopic *describe_topic(struct node_request *rq, const struct 
     if (rq->arena.failed)
         return NULL;
     kvorum__trash_topic__init(ret);
-    ret->has_topic_id = ret->has_deleted_ms = ret->has_expires_ms = 1;
-    ret->topic_id = kc_uuid_field(&t->id);
+    KC_SET(ret, topic_id, kc_uuid_field(&t->id));
     ret->name = t->name;
     ret->has_restored = ret->restored = t->restored_epoch > 0;
-    ret->deleted_ms = t->deleted_ms;
-    ret->expires_ms = t->expires_ms;
+    KC_SET(ret, deleted_ms, t->deleted_ms);
+    KC_SET(ret, expires_ms, t->expires_ms);
     ret->n_partitions = t->partitions_count;
     ret->partitions = list;
     ret->has_unfinished = ret->unfinished = meta_topic_awaits_backup(t);
@@ -201,9 +198,8 @@ static void list_trash(struct node_request *rq, const Kvorum__TrashList *req)
         if (item != NULL)
             resp.live[resp.n_live++] = item;
     }
-    resp.has_retention_ms = resp.has_short_of_space = 1;
-    resp.retention_ms = period.expires_ms - period.deleted_ms;
-    resp.short_of_space = node_trash_is_short_of_space(n);
+    KC_SET(&resp, retention_ms, period.expires_ms - period.deleted_ms);
+    KC_SET(&resp, short_of_space, node_trash_is_short_of_space(n));
     api_respond(rq, &resp);
 }
 
@@ -212,15 +208,12 @@ static void describe_stray(struct node_request *rq, const struct log_stray *s,
 {
     kvorum__trash_stray__init(ret);
     ret->name = s->name;
-    ret->has_partition = ret->has_last_epoch = ret->has_topic_id = 1;
-    ret->has_start_offset = ret->has_end_offset = 1;
-    ret->partition = s->facts.partition;
-    ret->last_epoch = s->facts.last_epoch;
-    ret->topic_id = kc_uuid_field(&s->facts.topic_id);
-    ret->start_offset = s->facts.start_offset;
-    ret->end_offset = s->facts.end_offset;
-    ret->has_corrupt_count = 1;
-    ret->corrupt_count = s->facts.corrupt_count;
+    KC_SET(ret, partition, s->facts.partition);
+    KC_SET(ret, last_epoch, s->facts.last_epoch);
+    KC_SET(ret, topic_id, kc_uuid_field(&s->facts.topic_id));
+    KC_SET(ret, start_offset, s->facts.start_offset);
+    KC_SET(ret, end_offset, s->facts.end_offset);
+    KC_SET(ret, corrupt_count, s->facts.corrupt_count);
     ret->corrupt = kb_arena_calloc(&rq->arena, LOG_STRAY_RANGES_MAX, sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < s->facts.corrupt_count && i < LOG_STRAY_RANGES_MAX;
          i++)
@@ -246,8 +239,7 @@ static void respond_inspected(struct node_request *rq, const void *arg, bool fre
         if (s == NULL || !s->has_facts)
             continue;
         describe_stray(rq, s, &items[i]);
-        items[i].has_directory_id = 1;
-        items[i].directory_id = kc_uuid_field(&d->id);
+        KC_SET(&items[i], directory_id, kc_uuid_field(&d->id));
         resp.strays[resp.n_strays++] = &items[i];
     }
     api_respond(rq, &resp);

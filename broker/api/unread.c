@@ -348,7 +348,7 @@ void api_unread(struct node_request *rq)
     response.waits_ms = new_unknowns(rq, q->n_offsets);
     response.n_stuck_after_ms = q->n_groups;
     response.stuck_after_ms = new_thresholds(rq, q);
-    API_SET(&response, wall_ms, kb_env_wall_ms(rq->node->env));
+    KC_SET(&response, wall_ms, kb_env_wall_ms(rq->node->env));
     struct unread_op *op = kb_arena_new(&rq->arena, struct unread_op);
     if (op == NULL || response.offsets == NULL || response.ages_ms == NULL ||
         response.waits_ms == NULL || response.stuck_after_ms == NULL) {

@@ -15,7 +15,7 @@
 #include "proto/base/log.h"
 #include "proto/base/quote.h"
 
-#define DAY_MS ((int64_t)86400000)
+constexpr int64_t DAY_MS = 86400000;
 
 enum {
     CONFIGS_POLL_MS = 100,

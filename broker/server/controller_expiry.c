@@ -11,7 +11,7 @@
 #include "broker/tls/certificate.h"
 #include "proto/base/certificate.h"
 
-#define DAY_MS ((int64_t)86400000)
+constexpr int64_t DAY_MS = 86400000;
 
 struct controller {
     bool used;

@@ -133,9 +133,8 @@ static void emit_defaults(struct meta_deletion *d, meta_emit_fn *emit, void *arg
     r.files = kb_new_array(Kc__DeletionDefaultsRecord__File *, d->files_count);
     for (size_t i = 0; i < d->files_count; i++) {
         kc__deletion_defaults_record__file__init(&files[i]);
-        files[i].has_node_id = files[i].has_directory_id = true;
-        files[i].node_id = d->files[i].node_id;
-        files[i].directory_id = kc_uuid_field(&d->files[i].directory);
+        KC_SET(&files[i], node_id, d->files[i].node_id);
+        KC_SET(&files[i], directory_id, kc_uuid_field(&d->files[i].directory));
         files[i].values = d->files[i].defaults.values;
         files[i].n_values = META_DELETION_KEYS;
         files[i].edited = d->files[i].edited;

@@ -130,22 +130,19 @@ static void describe_replicas(const struct elect_call *k, const struct meta_part
         const struct meta_log_info *info = meta_survey_info(k->survey, p, p->replicas[i]);
         Kvorum__ElectReplica *w = out->replicas[out->n_replicas++] = &all[i];
         kvorum__elect_replica__init(w);
-        w->has_node_id = true;
-        w->node_id = p->replicas[i];
+        KC_SET(w, node_id, p->replicas[i]);
         w->has_live = w->live = meta_plan_live(&k->plan, p, p->replicas[i]);
         w->has_adding = w->adding = meta_replica_adding(p, i);
         if (info == NULL)
             continue;
-        w->has_responded = w->responded = true;
-        w->has_last_epoch = w->has_log_start = w->has_log_end = w->has_high_watermark = true;
-        w->has_corrupt_offsets = w->has_corrupt_end = w->has_loss = true;
-        w->last_epoch = info->last_epoch;
-        w->log_start = info->start_offset;
-        w->log_end = info->end_offset;
-        w->high_watermark = info->high_watermark;
-        w->corrupt_offsets = info->corrupt_offsets;
-        w->corrupt_end = info->corrupt_end;
-        w->loss = loss_if_elected(k->survey, p, info);
+        KC_SET(w, responded, true);
+        KC_SET(w, last_epoch, info->last_epoch);
+        KC_SET(w, log_start, info->start_offset);
+        KC_SET(w, log_end, info->end_offset);
+        KC_SET(w, high_watermark, info->high_watermark);
+        KC_SET(w, corrupt_offsets, info->corrupt_offsets);
+        KC_SET(w, corrupt_end, info->corrupt_end);
+        KC_SET(w, loss, loss_if_elected(k->survey, p, info));
     }
 }
 
@@ -175,8 +172,8 @@ static struct meta_verdict elect_partition(struct elect_call *k, const struct me
 {
     struct meta_change ch;
     struct meta_verdict v = choose(&k->plan, k->survey, p, item->node_id, k->arena, &out->leader);
-    out->has_leader = out->has_leader_epoch = true;
-    out->leader_epoch = p->leader_epoch;
+    out->has_leader = true;
+    KC_SET(out, leader_epoch, p->leader_epoch);
     if (k->dry_run && v.error != KW_ELECTION_NOT_NEEDED)
         describe_replicas(k, p, out);
     if (k->dry_run || v.error != KW_NONE)
@@ -213,8 +210,7 @@ static Kvorum__ElectResponse__Item *elect_item(struct elect_call *k,
         v = meta_refuse(k->arena, KW_POLICY_VIOLATION, "the request is too large; send several");
     else
         v = elect_partition(k, p, item, out);
-    out->has_error = true;
-    out->error = v.error;
+    KC_SET(out, error, v.error);
     if (v.message.size > 0)
         out->message = kb_arena_strndup(k->arena, v.message.data, (size_t)v.message.size);
     return out;

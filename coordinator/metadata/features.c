@@ -125,7 +125,6 @@ void meta_records_add_feature(struct meta_records *r, enum meta_feature_id id, i
 {
     Kc__FeatureRecord feature = KC__FEATURE_RECORD__INIT;
     feature.name = kc_str(meta_feature_table[id].name);
-    feature.has_level = 1;
-    feature.level = level;
+    KC_SET(&feature, level, level);
     meta_records_add(r, META_RECORD(FEATURE, .feature = &feature));
 }

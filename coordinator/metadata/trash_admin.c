@@ -19,12 +19,10 @@ void meta_emit_topic_removal(struct meta_result *result, const struct kb_uuid *i
                              const struct meta_trash_period *period)
 {
     Kc__TopicRemoveRecord gone = KC__TOPIC_REMOVE_RECORD__INIT;
-    gone.has_topic_id = 1;
-    gone.topic_id = kc_uuid_field(id);
+    KC_SET(&gone, topic_id, kc_uuid_field(id));
     if (period != NULL && period->expires_ms > period->deleted_ms) {
-        gone.has_deleted_ms = gone.has_expires_ms = 1;
-        gone.deleted_ms = period->deleted_ms;
-        gone.expires_ms = period->expires_ms;
+        KC_SET(&gone, deleted_ms, period->deleted_ms);
+        KC_SET(&gone, expires_ms, period->expires_ms);
     }
     meta_records_add(&result->records, META_RECORD(TOPIC_REMOVE, .topic_remove = &gone));
 }

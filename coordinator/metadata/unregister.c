@@ -3,6 +3,7 @@
 #include "coordinator/metadata/admin_private.h"
 #include "coordinator/metadata/config/dynamic_config.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/field.h"
 
 struct holdings {
     int32_t id;
@@ -70,9 +71,8 @@ static void emit_removal(struct meta_result *result, const struct meta_image *im
                          const struct meta_broker *b)
 {
     Kc__BrokerRemoveRecord removal = KC__BROKER_REMOVE_RECORD__INIT;
-    removal.has_broker_id = removal.has_broker_epoch = 1;
-    removal.broker_id = b->id;
-    removal.broker_epoch = b->epoch;
+    KC_SET(&removal, broker_id, b->id);
+    KC_SET(&removal, broker_epoch, b->epoch);
     remove_configs(result, image, b->id);
     meta_records_add(&result->records, META_RECORD(BROKER_REMOVE, .broker_remove = &removal));
     meta_note(result, "event=broker_unregistered broker=%d", b->id);

@@ -27,8 +27,7 @@ bool reg_refuse(const struct reg_command *c, enum kc_registry_code code, const c
     va_start(args, format);
     (void)vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    c->response->has_code = true;
-    c->response->code = (int32_t)code;
+    KC_SET(c->response, code, (int32_t)code);
     c->response->message = copy(c, text);
     return false;
 }
@@ -87,8 +86,7 @@ void reg_respond_settings(const struct reg_shard *s, const struct reg_command *c
     if (to == NULL)
         return;
     kvorum__registry_settings__init(to);
-    c->response->has_highest_legacy_id = true;
-    c->response->highest_legacy_id = c->highest_legacy_id;
+    KC_SET(c->response, highest_legacy_id, c->highest_legacy_id);
     if (subject != NULL) {
         to->config = copy(c, reg_setting_get(s, subject, REG_CONFIG)->value);
         to->mode = copy(c, reg_setting_get(s, subject, REG_MODE)->value);
@@ -96,8 +94,7 @@ void reg_respond_settings(const struct reg_shard *s, const struct reg_command *c
     to->global_config = copy(c, s->global.settings[REG_CONFIG].value);
     to->global_mode = copy(c, s->global.settings[REG_MODE].value);
     c->response->settings = to;
-    c->response->has_changed_at = true;
-    c->response->changed_at = reg_changed_at(s, subject);
+    KC_SET(c->response, changed_at, reg_changed_at(s, subject));
 }
 
 /* ---- references ---- */
@@ -369,9 +366,8 @@ static void find_by_guid(const struct reg_shard *s, const struct reg_command *c)
 static void respond_unused_ids(const struct reg_shard *s, const struct reg_command *c, int32_t id)
 {
     Kvorum__RegistryResponse *r = c->response;
-    r->has_first_unused_id = r->has_last_unused_id = true;
-    r->first_unused_id = 1;
-    r->last_unused_id = INT32_MAX;
+    KC_SET(r, first_unused_id, 1);
+    KC_SET(r, last_unused_id, INT32_MAX);
     for (size_t i = 0; i < s->all.count; i++) {
         int32_t used = s->all.items[i]->schema.id;
         if (used < id && used >= r->first_unused_id)
@@ -418,7 +414,7 @@ void reg_respond_problem(const struct reg_command *c, const char *subject, const
 {
     Kvorum__RegistryResponse *r = c->response;
     if (r->n_problems == PROBLEMS_MAX) {
-        r->has_more = r->more = true;
+        KC_SET(r, more, true);
         return;
     }
     Kvorum__RegistryProblem *problem = kb_arena_new(c->arena, Kvorum__RegistryProblem);

@@ -141,11 +141,10 @@ static struct reg_version *read_version(const char *subject, int32_t version, co
     size_t count = json_array_size(list);
     Kvorum__RegistryReference *references = kb_new_array(Kvorum__RegistryReference, count);
     Kvorum__RegistrySchema m = KVORUM__REGISTRY_SCHEMA__INIT;
-    m.has_version = m.has_id = m.has_deleted = true;
     m.subject = kc_str(subject);
-    m.version = version;
-    m.id = number_member(value, "id");
-    m.deleted = json_is_true(json_object_get(value, "deleted"));
+    KC_SET(&m, version, version);
+    KC_SET(&m, id, number_member(value, "id"));
+    KC_SET(&m, deleted, json_is_true(json_object_get(value, "deleted")));
     if (text_member(value, "schemaType") != NULL)
         m.type = text_member(value, "schemaType");
     m.text = text_member(value, "schema");
@@ -159,8 +158,7 @@ static struct reg_version *read_version(const char *subject, int32_t version, co
         kvorum__registry_reference__init(r);
         r->name = text_member(json_array_get(list, i), "name");
         r->subject = text_member(json_array_get(list, i), "subject");
-        r->version = number_member(json_array_get(list, i), "version");
-        r->has_version = true;
+        KC_SET(r, version, number_member(json_array_get(list, i), "version"));
         valid = r->name != NULL && r->subject != NULL;
     }
     struct reg_version *v = valid ? reg_version_new(&m) : NULL;

@@ -9,8 +9,7 @@ Kvorum__MirrorVerifyRequest kc_verdict_request(const struct kc_verdict *v, const
     Kvorum__MirrorVerifyRequest step = KVORUM__MIRROR_VERIFY_REQUEST__INIT;
     step.name = kc_str(mirror);
     step.topic = kc_str(topic);
-    step.has_partition = true;
-    step.partition = partition;
+    KC_SET(&step, partition, partition);
     step.has_next_offset = step.has_end_offset = v->has_begun;
     step.has_source_checksum = step.has_local_checksum = v->has_begun;
     step.next_offset = v->last.next_offset;

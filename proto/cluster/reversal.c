@@ -135,17 +135,15 @@ static const char *plan_partition(struct kb_arena *arena, const struct kc_partit
 {
     const Kvorum__MirrorLog *source = replicas->leader;
     kvorum__mirror_rewind__partition__init(ret);
-    ret->has_leader_epoch = ret->has_offset = ret->has_tail = ret->has_remote_end_max = true;
-    ret->has_start_offset = ret->has_kept_below = true;
-    ret->leader_epoch = source->leader_epoch;
-    ret->offset = tail_start(source, copy, common);
-    ret->tail = source->end - ret->offset;
-    ret->start_offset = source->start > copy->start ? source->start : 0;
-    ret->kept_below = copy->start <= copy->start_offset ? copy->start : 0;
+    KC_SET(ret, leader_epoch, source->leader_epoch);
+    KC_SET(ret, offset, tail_start(source, copy, common));
+    KC_SET(ret, tail, source->end - ret->offset);
+    KC_SET(ret, start_offset, source->start > copy->start ? source->start : 0);
+    KC_SET(ret, kept_below, copy->start <= copy->start_offset ? copy->start : 0);
     ret->source_epochs = epochs_below(arena, copy->epochs, ret->offset);
     /* Compaction and uploads also rely on the outcome of transactions, which the tail may hold. */
     int64_t stable = common == copy->copied_end ? lower(copy->stable_end, ret->offset) : 0;
-    ret->remote_end_max = ret->tail > 0 ? stable : ret->offset;
+    KC_SET(ret, remote_end_max, ret->tail > 0 ? stable : ret->offset);
     if (source->start > ret->offset)
         return "it has deleted the common history";
     if (copy->start > ret->offset && ret->offset > 0)
@@ -210,12 +208,10 @@ struct kc_reversal kc_reversal_plan(struct kb_arena *arena, const struct kc_topi
     plan.common_ends = kb_arena_new_array(arena, int64_t, count);
     if (arena->failed)
         return plan;
-    r->has_topic_id = r->has_source_topic_id = true;
-    r->has_complete_as_of_ms = r->has_source_partitions = true;
-    r->topic_id = source->topic->topic_id;
-    r->source_topic_id = copy->topic->topic_id;
-    r->source_partitions = copy->topic->partitions;
-    r->complete_as_of_ms = writable_ms;
+    KC_SET(r, topic_id, source->topic->topic_id);
+    KC_SET(r, source_topic_id, copy->topic->topic_id);
+    KC_SET(r, source_partitions, copy->topic->partitions);
+    KC_SET(r, complete_as_of_ms, writable_ms);
     if (!same_id(source->topic->topic_id, copy->topic->source_topic_id))
         plan.replaced = "it was deleted and created again";
     else if (count > copy->topic->partitions)

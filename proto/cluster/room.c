@@ -2,7 +2,8 @@
 
 #include "proto/base/assert.h"
 
-#define BYTES_MAX (UINT64_C(1) << 56) /* keeps sums of what a peer reports from overflowing */
+/* keeps sums of what a peer reports from overflowing */
+constexpr uint64_t BYTES_MAX = UINT64_C(1) << 56;
 
 /* Topics differ widely in their traffic, so each topic is spread evenly first, and the totals only
  * break ties. */

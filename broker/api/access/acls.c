@@ -101,9 +101,8 @@ static void set_rule(Kvorum__AclCheckResponse *resp, const struct kw_acl *rule)
     resp->rule_principal = kc_str(rule->principal.data);
     resp->rule_host = kc_str(rule->host.data);
     resp->rule_name = kc_str(rule->name.data);
-    resp->has_rule_pattern = resp->has_rule_operation = true;
-    resp->rule_pattern = (uint8_t)rule->pattern;
-    resp->rule_operation = (uint8_t)rule->operation;
+    KC_SET(resp, rule_pattern, (uint8_t)rule->pattern);
+    KC_SET(resp, rule_operation, (uint8_t)rule->operation);
 }
 
 static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest *req,
@@ -122,7 +121,7 @@ static void explain(const struct node_request *rq, const Kvorum__AclCheckRequest
     resp->host = kc_str(client.host);
     resp->principal = kc_str(client.principal);
     resp->roles = kc_str(roles);
-    resp->has_allowed = resp->allowed = true;
+    KC_SET(resp, allowed, true);
     if (mode == NODE_ACL_UNRESTRICTED) {
         resp->reason = kc_str(has_authorizer(rq) ? "super_user" : "no_authorizer");
         return;

@@ -66,12 +66,11 @@ static bool is_old_in_log(const struct node_partition *p, Kvorum__StatusTransact
     if (age_ms < GRACE_MS && log_epoch_at(node_partition_log(p), oldest.txn_first_offset) ==
                                  node_partition_leader_epoch(p))
         return false;
-    ret->has_producer_id = ret->has_partition = ret->has_start_offset = ret->has_age_ms = true;
     ret->topic = kc_str(node_partition_topic(p));
-    ret->partition = node_partition_index(p);
-    ret->start_offset = oldest.txn_first_offset;
-    ret->producer_id = oldest.producer_id;
-    ret->age_ms = age_ms;
+    KC_SET(ret, partition, node_partition_index(p));
+    KC_SET(ret, start_offset, oldest.txn_first_offset);
+    KC_SET(ret, producer_id, oldest.producer_id);
+    KC_SET(ret, age_ms, age_ms);
     return true;
 }
 

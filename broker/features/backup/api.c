@@ -43,13 +43,11 @@ static Kvorum__BackupProgress *progress_of(struct node_request *rq,
     if (p == NULL)
         return NULL;
     kvorum__backup_progress__init(p);
-    p->has_sequence = p->has_partitions = p->has_partitions_done = true;
-    p->has_uploaded_bytes = p->has_pending_bytes = true;
-    p->sequence = report->sequence;
-    p->partitions = report->partitions;
-    p->partitions_done = report->partitions_done;
-    p->uploaded_bytes = report->uploaded_bytes;
-    p->pending_bytes = report->pending_bytes;
+    KC_SET(p, sequence, report->sequence);
+    KC_SET(p, partitions, report->partitions);
+    KC_SET(p, partitions_done, report->partitions_done);
+    KC_SET(p, uploaded_bytes, report->uploaded_bytes);
+    KC_SET(p, pending_bytes, report->pending_bytes);
     /* The obstacle's text may name any topic, so only a cluster administrator sees it. */
     p->obstacle = node_allows_cluster(rq, KW_ACL_ALTER) ? kc_str(report->obstacle) : NULL;
     return p;
@@ -59,21 +57,18 @@ static void reply_with_state(struct node_request *rq, Kvorum__BackupResponse *re
 {
     struct node *n = rq->node;
     const struct node_backup_report report = node_backup_report(n);
-    resp->has_coordinator = resp->has_collecting = resp->has_applied_index = true;
-    resp->has_interval_ms = resp->has_keep = true;
-    resp->coordinator = meta_bucket_broker(n->image);
+    KC_SET(resp, coordinator, meta_bucket_broker(n->image));
     resp->progress = report.sequence != 0 ? progress_of(rq, &report) : NULL;
-    resp->has_removals = resp->has_swept_removals = true;
-    resp->removals = report.removals;
-    resp->swept_removals = report.swept_removals;
-    resp->collecting = report.swept_removals != report.removals;
+    KC_SET(resp, removals, report.removals);
+    KC_SET(resp, swept_removals, report.swept_removals);
+    KC_SET(resp, collecting, report.swept_removals != report.removals);
     resp->collect_error = kc_str(report.collect_error);
-    resp->applied_index = node_quorum_applied(n);
-    resp->interval_ms = n->config.backup.interval_ms;
-    resp->has_folder = resp->has_folder_mismatch = true;
-    resp->folder = meta_bucket_folder(n->image);
-    resp->folder_mismatch = node_folder_mismatch(n) != NULL;
-    resp->keep = (uint32_t)node_dynamic_config(n, "kvorum.backup.keep", n->config.backup.keep);
+    KC_SET(resp, applied_index, node_quorum_applied(n));
+    KC_SET(resp, interval_ms, n->config.backup.interval_ms);
+    KC_SET(resp, folder, meta_bucket_folder(n->image));
+    KC_SET(resp, folder_mismatch, node_folder_mismatch(n) != NULL);
+    KC_SET(resp, keep,
+           (uint32_t)node_dynamic_config(n, "kvorum.backup.keep", n->config.backup.keep));
     reply(rq, resp);
 }
 
@@ -154,8 +149,8 @@ static void summarize_topic(const Kvorum__BackupTopic *from, Kvorum__BackupTopic
 {
     kvorum__backup_topic_summary__init(t);
     t->name = from->name;
-    t->has_partitions = t->has_missing = t->has_data_bytes = true;
-    t->partitions = (uint32_t)from->n_partitions;
+    t->has_missing = t->has_data_bytes = true;
+    KC_SET(t, partitions, (uint32_t)from->n_partitions);
     for (size_t i = 0; i < from->n_partitions; i++) {
         t->missing += from->partitions[i]->missing != 0;
         t->data_bytes += from->partitions[i]->data_bytes;
@@ -190,12 +185,11 @@ static void add_deletions(struct node_request *rq, const Kvorum__BackupIndex *in
         if (d == NULL)
             continue;
         kvorum__backup_deletion__init(d);
-        d->has_partition = d->has_start_offset = d->has_end_offset = d->has_emptied = true;
         d->topic = t->name;
-        d->partition = (int32_t)i;
-        d->start_offset = p->initial_start;
-        d->end_offset = p->start_offset;
-        d->emptied = p->manifest == NULL;
+        KC_SET(d, partition, (int32_t)i);
+        KC_SET(d, start_offset, p->initial_start);
+        KC_SET(d, end_offset, p->start_offset);
+        KC_SET(d, emptied, p->manifest == NULL);
         name_passed_groups(rq, index, t, d);
         resp->deletions[resp->n_deletions++] = d;
     }
@@ -429,9 +423,8 @@ void api_backup(struct node_request *rq)
     if (resp == NULL || !api_private_admit(rq, KW_ACL_ALTER, "The request") ||
         !decide(rq, req, &result, &verdict))
         return;
-    resp->has_error = resp->has_coordinator = true;
-    resp->error = verdict.error;
-    resp->coordinator = meta_bucket_broker(meta_controller_image(c));
+    KC_SET(resp, error, verdict.error);
+    KC_SET(resp, coordinator, meta_bucket_broker(meta_controller_image(c)));
     if (verdict.error != KW_NONE)
         resp->message = kb_arena_printf(&rq->arena, "%s", verdict.message);
     resp->backups = kb_arena_calloc(&rq->arena, 1, sizeof(void *));

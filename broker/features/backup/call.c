@@ -30,8 +30,7 @@ struct service {
 static void pack_error(struct service *s, enum kw_error error, const char *message)
 {
     Kvorum__BackupPeerResponse response = KVORUM__BACKUP_PEER_RESPONSE__INIT;
-    response.has_error = true;
-    response.error = error;
+    KC_SET(&response, error, error);
     response.message = kc_str(message);
     s->response.size = 0;
     (void)kc_pack(&s->response, &response.base);

@@ -44,9 +44,8 @@ void backup_get_file(struct node_task *t, const struct meta_backup_key *key, kb_
 /* For a summary from the bucket. */
 static void set_maker(const struct node *n, Kvorum__BackupSummary *s)
 {
-    s->has_foreign = s->has_former = true;
-    s->former = meta_backup_is_former(n->image, s->bootstrap_id);
-    s->foreign = !s->former;
+    KC_SET(s, former, meta_backup_is_former(n->image, s->bootstrap_id));
+    KC_SET(s, foreign, !s->former);
 }
 
 /* Whether the image knows better than the bucket. If the cluster is older than its folder, the

@@ -17,8 +17,7 @@ bool backup_read_commits(struct node *n, const Kvorum__BackupPeerRequest__Commit
                                         : NULL;
     if (shard == NULL)
         return false;
-    ret->has_barrier = true;
-    ret->barrier = q->has_barrier ? q->barrier : TXN_BARRIER_NEW;
+    KC_SET(ret, barrier, q->has_barrier ? q->barrier : TXN_BARRIER_NEW);
     const struct txn_record *t = txn_shard_commit_before(shard, &ret->barrier);
     ret->has_unmarked = t != NULL;
     if (t != NULL)
@@ -30,8 +29,7 @@ static void ask(struct backup_run *r, struct backup_shard *s)
 {
     Kvorum__BackupPeerRequest q = backup_run_request(r);
     Kvorum__BackupPeerRequest__Commits commits = KVORUM__BACKUP_PEER_REQUEST__COMMITS__INIT;
-    commits.has_shard = true;
-    commits.shard = s->index;
+    KC_SET(&commits, shard, s->index);
     commits.has_barrier = s->has_barrier;
     commits.barrier = s->barrier;
     q.commits = &commits;

@@ -10,13 +10,13 @@ static void fill_scrub(const struct node *n, int64_t now_ms, Kvorum__StatusBacku
 {
     const struct node_finding_counts counts = node_finding_counts(n);
     const struct meta_scrub_cursor *at = &node_findings(n)->cursor;
-    API_SET(w, damaged_objects, counts.objects);
-    API_SET(w, lost_objects, counts.lost);
-    API_SET(w, damaged_backups, counts.backups);
-    API_SET(w, scrub_running, at->phase != META_SCRUB_IDLE);
+    KC_SET(w, damaged_objects, counts.objects);
+    KC_SET(w, lost_objects, counts.lost);
+    KC_SET(w, damaged_backups, counts.backups);
+    KC_SET(w, scrub_running, at->phase != META_SCRUB_IDLE);
     if (at->finished_ms > 0)
-        API_SET(w, scrub_age_ms,
-                now_ms > at->finished_ms ? (uint64_t)(now_ms - at->finished_ms) : 0);
+        KC_SET(w, scrub_age_ms,
+               now_ms > at->finished_ms ? (uint64_t)(now_ms - at->finished_ms) : 0);
 }
 
 static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
@@ -34,25 +34,25 @@ static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
     if (w == NULL)
         return;
     kvorum__status_backups__init(w);
-    API_SET(w, coordinator, meta_bucket_broker(n->image));
+    KC_SET(w, coordinator, meta_bucket_broker(n->image));
     fill_scrub(n, now_ms, w);
     if (complete != NULL) {
-        API_SET(w, last_sequence, complete->sequence);
-        API_SET(w, last_age_ms,
-                now_ms > complete->started_ms ? (uint64_t)(now_ms - complete->started_ms) : 0);
-        API_SET(w, last_bytes, complete->totals.data_bytes);
+        KC_SET(w, last_sequence, complete->sequence);
+        KC_SET(w, last_age_ms,
+               now_ms > complete->started_ms ? (uint64_t)(now_ms - complete->started_ms) : 0);
+        KC_SET(w, last_bytes, complete->totals.data_bytes);
     }
     if (running != NULL)
-        API_SET(w, running_sequence, running->sequence);
+        KC_SET(w, running_sequence, running->sequence);
     if (done != NULL && done->totals.emptied > 0) {
-        API_SET(w, emptied_sequence, done->sequence);
-        API_SET(w, emptied_partitions, done->totals.emptied);
+        KC_SET(w, emptied_sequence, done->sequence);
+        KC_SET(w, emptied_partitions, done->totals.emptied);
     }
     if (failed != NULL) {
-        API_SET(w, failed_sequence, failed->sequence);
+        KC_SET(w, failed_sequence, failed->sequence);
         w->failure = failed->error;
     } else if (done != NULL && done->totals.missing > 0) {
-        API_SET(w, failed_sequence, done->sequence);
+        KC_SET(w, failed_sequence, done->sequence);
         w->failure = kb_arena_printf(&rq->arena, "it lacks %u partition%s", done->totals.missing,
                                      done->totals.missing == 1 ? "" : "s");
     }

@@ -248,14 +248,13 @@ Kvorum__BackupSummary *backup_summary_new(const struct meta_image *image,
     if (s == NULL)
         return NULL;
     kvorum__backup_summary__init(s);
-    s->has_bootstrap_id = s->has_sequence = s->has_state = s->has_scheduled = true;
+    s->has_state = s->has_scheduled = true;
     s->has_started_ms = s->has_topics = s->has_partitions = s->has_groups = s->has_missing = true;
     s->has_data_bytes = s->has_uploaded_bytes = s->has_attempt = s->has_index_bytes = true;
     s->has_finished_ms = b->state != META_BACKUP_RUNNING;
-    s->bootstrap_id = meta_bucket_folder(image);
-    s->has_origin_id = true;
-    s->origin_id = meta_backup_origin_id(image);
-    s->sequence = b->sequence;
+    KC_SET(s, bootstrap_id, meta_bucket_folder(image));
+    KC_SET(s, origin_id, meta_backup_origin_id(image));
+    KC_SET(s, sequence, b->sequence);
     meta_backup_id_format((struct meta_backup_id){s->bootstrap_id, s->sequence}, id);
     s->id = kb_arena_printf(arena, "%s", id);
     s->cluster_id = kb_arena_printf(arena, "%s", meta_image_cluster_id(image));

@@ -15,8 +15,7 @@ static Kvorum__BackupGroup__Topic *topic_new(const struct group_mirrored_offset 
 {
     Kvorum__BackupGroup__Topic *t = kb_arena_new(arena, Kvorum__BackupGroup__Topic);
     kvorum__backup_group__topic__init(t);
-    t->has_topic_id = true;
-    t->topic_id = kc_uuid_field(&offsets[0].topic_id);
+    KC_SET(t, topic_id, kc_uuid_field(&offsets[0].topic_id));
     t->n_partitions = t->n_offsets = t->n_metadata = count;
     t->partitions = kb_arena_new_array(arena, int32_t, count);
     t->offsets = kb_arena_new_array(arena, int64_t, count);
@@ -35,8 +34,7 @@ Kvorum__BackupGroup *backup_group_new(const struct group_mirrored *from, struct 
     const struct group_mirrored_offset *offsets = from->offsets;
     size_t first = 0;
     kvorum__backup_group__init(g);
-    g->has_id = true;
-    g->id = field_of(from->id);
+    KC_SET(g, id, field_of(from->id));
     g->has_share = g->share = from->share;
     g->topics = kb_arena_calloc(arena, from->offsets_count, sizeof(void *));
     for (size_t i = 1; i <= from->offsets_count; i++) {
@@ -82,7 +80,6 @@ struct coord_shard *backup_read_groups(struct node *n, const Kvorum__BackupPeerR
         after = q->after.len > 0 ? kw_str_of_view(kc_view(&q->after)) : KW_STR("");
     group_shard_stats(groups, &stats);
     ret->groups = kb_arena_calloc(arena, stats.groups, sizeof(void *));
-    ret->has_more_groups = true;
-    ret->more_groups = group_shard_export(groups, after, arena, take_group, &page);
+    KC_SET(ret, more_groups, group_shard_export(groups, after, arena, take_group, &page));
     return node_partition_shard(p);
 }

@@ -21,10 +21,9 @@ bool backup_includes(const struct meta_topic *t)
 Kvorum__BackupPeerRequest backup_run_request(const struct backup_run *r)
 {
     Kvorum__BackupPeerRequest q = KVORUM__BACKUP_PEER_REQUEST__INIT;
-    q.has_sequence = q.has_attempt = q.has_applied_index = true;
-    q.sequence = r->sequence;
-    q.attempt = r->attempt;
-    q.applied_index = r->applied_index;
+    KC_SET(&q, sequence, r->sequence);
+    KC_SET(&q, attempt, r->attempt);
+    KC_SET(&q, applied_index, r->applied_index);
     return q;
 }
 

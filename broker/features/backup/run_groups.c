@@ -34,8 +34,7 @@ static void ask(struct backup_run *r, struct backup_shard *s)
 {
     Kvorum__BackupPeerRequest q = backup_run_request(r);
     Kvorum__BackupPeerRequest__Groups groups = KVORUM__BACKUP_PEER_REQUEST__GROUPS__INIT;
-    groups.has_shard = true;
-    groups.shard = s->index;
+    KC_SET(&groups, shard, s->index);
     groups.has_after = s->after.data != NULL;
     groups.after = (ProtobufCBinaryData){(size_t)s->after.size, (uint8_t *)kc_str(s->after.data)};
     q.groups = &groups;

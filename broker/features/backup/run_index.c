@@ -96,8 +96,7 @@ static void add_summary(struct backup_run *r, struct kb_arena *arena)
     b.attempt = r->attempt;
     b.totals = r->totals;
     part.summary = backup_summary_new(r->task.node->image, &b, arena);
-    part.has_next_producer_id = true;
-    part.next_producer_id = meta_image_next_producer_id(r->task.node->image);
+    KC_SET(&part, next_producer_id, meta_image_next_producer_id(r->task.node->image));
     (void)kc_pack(&r->index, &part.base);
 }
 

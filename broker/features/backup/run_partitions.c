@@ -191,9 +191,8 @@ static void ask(struct backup_run *r, struct leader *l)
         const struct backup_run_partition *p = l->asked[i];
         Kvorum__BackupPeerRequest__Partition *to = pointers[i] = &items[i].partition;
         kvorum__backup_peer_request__partition__init(to);
-        to->has_topic_id = to->has_partition = true;
-        to->topic_id = kc_uuid_field(&p->topic->id);
-        to->partition = p->index;
+        KC_SET(to, topic_id, kc_uuid_field(&p->topic->id));
+        KC_SET(to, partition, p->index);
         if (p->previous == NULL)
             continue;
         items[i].previous = *p->previous;

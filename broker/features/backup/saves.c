@@ -261,10 +261,9 @@ static struct backup_save *save_for(struct node *n, const Kvorum__BackupPeerRequ
 static void describe_tier(struct backup_save *s, struct kb_arena *arena, Kvorum__BackupPartition *p)
 {
     const struct log_epochs *epochs = &s->tiered_epochs;
-    p->has_tiered_end = p->has_tiered_bytes = p->has_tiered_max_timestamp = true;
-    p->tiered_end = s->saved.tiered_end;
-    p->tiered_bytes = s->tiered.data_bytes;
-    p->tiered_max_timestamp = s->tiered.max_timestamp;
+    KC_SET(p, tiered_end, s->saved.tiered_end);
+    KC_SET(p, tiered_bytes, s->tiered.data_bytes);
+    KC_SET(p, tiered_max_timestamp, s->tiered.max_timestamp);
     p->tiered_manifest = s->saved.tiered_manifest;
     p->n_tiered_epochs = p->n_tiered_epoch_starts = epochs->count;
     p->tiered_epochs = kb_arena_new_array(arena, int32_t, epochs->count);
@@ -293,16 +292,14 @@ static Kvorum__BackupPartition *describe(struct backup_save *s, struct kb_arena 
 {
     Kvorum__BackupPartition *p = kb_arena_new(arena, Kvorum__BackupPartition);
     kvorum__backup_partition__init(p);
-    p->has_start_offset = p->has_end_offset = p->has_last_epoch = p->has_leader_epoch = true;
-    p->has_data_bytes = p->has_records = p->has_max_timestamp = true;
-    p->start_offset = s->saved.start_offset;
-    p->end_offset = s->saved.end_offset;
+    KC_SET(p, start_offset, s->saved.start_offset);
+    KC_SET(p, end_offset, s->saved.end_offset);
     p->manifest = s->saved.manifest[0] != '\0' ? s->saved.manifest : NULL;
-    p->last_epoch = s->saved.last_epoch;
-    p->leader_epoch = s->leader_epoch;
-    p->data_bytes = s->total.data_bytes;
-    p->records = s->total.records;
-    p->max_timestamp = s->total.max_timestamp;
+    KC_SET(p, last_epoch, s->saved.last_epoch);
+    KC_SET(p, leader_epoch, s->leader_epoch);
+    KC_SET(p, data_bytes, s->total.data_bytes);
+    KC_SET(p, records, s->total.records);
+    KC_SET(p, max_timestamp, s->total.max_timestamp);
     p->cleaned_below = s->saved.compaction.cleaned_below;
     p->purged_below = s->saved.compaction.purged_below;
     p->has_cleaned_below = p->cleaned_below > 0;
@@ -325,9 +322,8 @@ static void report(struct backup_save *s, bool with_result, struct kb_arena *are
     s->asked_ms = node_now(s->task.node);
     ret->error = s->error == KW_KAFKA_STORAGE_ERROR && !s->stalled ? KW_NONE : s->error;
     ret->message = s->error != KW_NONE ? s->task.retry.error : NULL;
-    ret->has_uploaded_bytes = ret->has_pending_bytes = true;
-    ret->uploaded_bytes = s->uploaded_bytes;
-    ret->pending_bytes = backup_upload_pending_bytes(s);
+    KC_SET(ret, uploaded_bytes, s->uploaded_bytes);
+    KC_SET(ret, pending_bytes, backup_upload_pending_bytes(s));
     if (s->state == BACKUP_SAVE_DONE && with_result) {
         ret->saved = describe(s, arena);
         ret->error = s->lacks != NULL ? KW_CORRUPT_MESSAGE : KW_NONE;

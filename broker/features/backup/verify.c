@@ -85,10 +85,9 @@ static void add_partition_problem(struct node_backup_verify *v, const struct nod
     Kvorum__BackupVerifyStep__Problem *p = add_problem(v, tier_entry_label(step->entry),
                                                        step->result);
     p->topic = v->index->contents->topics[v->at.topic]->name;
-    p->has_partition = p->has_start_offset = p->has_end_offset = true;
-    p->partition = (int32_t)v->at.partition;
-    p->start_offset = step->entry->start_offset;
-    p->end_offset = step->entry->end_offset;
+    KC_SET(p, partition, (int32_t)v->at.partition);
+    KC_SET(p, start_offset, step->entry->start_offset);
+    KC_SET(p, end_offset, step->entry->end_offset);
 }
 
 /* ---- partitions ---- */

@@ -41,8 +41,7 @@ void import_ask_broker(struct node_task *t, int32_t broker_id, const Kvorum__Mir
     *c = (struct call){.caller = t, .fn = fn, .arg = arg};
     node_task_start(&c->task, t, NULL);
     (void)kc_pack(&body, &q->base);
-    call.has_body = true;
-    call.body = (ProtobufCBinaryData){body.size, body.data};
+    KC_SET(&call, body, (ProtobufCBinaryData){body.size, body.data});
     m.body_case = KVORUM__PEER_MESSAGE__BODY_MIRROR_CALL;
     m.mirror_call = &call;
     node_task_call(
@@ -95,7 +94,7 @@ static void read_space(struct node_task *t)
 {
     struct space_survey *s = (struct space_survey *)t;
     Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-    q.has_free_space = q.free_space = true;
+    KC_SET(&q, free_space, true);
     s->attempts++;
     s->asked = 0;
     *s->space = (struct import_space){0};

@@ -32,8 +32,7 @@ void import_add_group(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena, stru
 {
     Kvorum__MirrorGroup *g = kb_arena_new(arena, Kvorum__MirrorGroup);
     kvorum__mirror_group__init(g);
-    g->has_name = true;
-    g->name = field_of(id);
+    KC_SET(g, name, field_of(id));
     g->has_share = g->share = share;
     *NODE_PUSH(arena, q->groups, q->n_groups) = g;
 }
@@ -46,8 +45,7 @@ void import_add_offset(Kvorum__MirrorPeerRequest *q, struct kb_arena *arena, str
     if (to == NULL || memcmp(to->topic_id.data, o.topic_id->bytes, to->topic_id.len) != 0) {
         to = kb_arena_new(arena, Kvorum__MirrorOffsets);
         kvorum__mirror_offsets__init(to);
-        to->has_topic_id = true;
-        to->topic_id = kc_uuid_field(o.topic_id);
+        KC_SET(to, topic_id, kc_uuid_field(o.topic_id));
         *NODE_PUSH(arena, g->topics, g->n_topics) = to;
     }
     *NODE_PUSH(arena, to->partitions, to->n_partitions) = o.partition;

@@ -144,8 +144,7 @@ static void add_group_offsets(struct node *n, const Kvorum__MirrorGroup *asked,
         Kvorum__MirrorOffsets *o = kb_arena_new(arena, Kvorum__MirrorOffsets);
         kvorum__mirror_offsets__init(o);
         *NODE_PUSH(arena, ret->all_offsets, ret->n_all_offsets) = o;
-        o->has_topic_id = true;
-        o->topic_id = kc_uuid_field(&r.topics[i].topic_id);
+        KC_SET(o, topic_id, kc_uuid_field(&r.topics[i].topic_id));
         for (int32_t k = 0; k < r.topics[i].partitions_count; k++) {
             const struct kw_offset_fetch_response_group_topic_partition *p =
                 &r.topics[i].partitions[k];
@@ -255,9 +254,8 @@ static void add_free_space(struct node *n, Kvorum__MirrorPeerResponse *ret)
             .free_bytes = volume->free_bytes,
             .margin_bytes = log_volume_margin(log_dir_volume(d->store))};
     }
-    ret->has_copy_room_bytes = ret->has_ample_room_bytes = true;
-    ret->copy_room_bytes = (uint64_t)kc_room_spread(room, KC_SPACE_COPY);
-    ret->ample_room_bytes = (uint64_t)kc_room_spread(room, KC_SPACE_OPTIONAL);
+    KC_SET(ret, copy_room_bytes, (uint64_t)kc_room_spread(room, KC_SPACE_COPY));
+    KC_SET(ret, ample_room_bytes, (uint64_t)kc_room_spread(room, KC_SPACE_OPTIONAL));
 }
 
 void import_serve(struct node *n, const struct node_message *msg, import_describe_fn *describe)

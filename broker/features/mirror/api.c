@@ -35,9 +35,8 @@ static Kvorum__MirrorTopicLogs *describe_topic_logs(struct node_request *rq, cha
     ret->name = name;
     if (t == NULL)
         return ret;
-    ret->has_topic_id = ret->has_partitions = 1;
-    ret->topic_id = kc_uuid_field(&t->id);
-    ret->partitions = (uint32_t)t->partitions_count;
+    KC_SET(ret, topic_id, kc_uuid_field(&t->id));
+    KC_SET(ret, partitions, (uint32_t)t->partitions_count);
     ret->has_fenced = ret->fenced = t->fenced_by != 0;
     ret->has_read_only = ret->read_only = meta_topic_is_read_only(t);
     ret->has_source_topic_id = t->mirrored != NULL;
@@ -63,8 +62,8 @@ static void describe_logs(struct node_request *rq, const Kvorum__MirrorTopicName
         api_private_fail(rq, KW_INVALID_REQUEST, "The request names too many topics.");
         return;
     }
-    resp.has_error = resp.has_applied_index = 1;
-    resp.applied_index = meta_image_last_index(rq->node->image);
+    resp.has_error = 1;
+    KC_SET(&resp, applied_index, meta_image_last_index(rq->node->image));
     resp.logs = topics;
     for (; resp.n_logs < req->n_names; resp.n_logs++)
         topics[resp.n_logs] = describe_topic_logs(rq, req->names[resp.n_logs]);
@@ -102,9 +101,9 @@ void api_mirror(struct node_request *rq)
     Kvorum__MirrorResponse *resp = api_admin_begin(rq);
     if (resp == NULL || !api_private_admit(rq, KW_ACL_ALTER, "Changing a mirror"))
         return;
-    resp->has_error = 1;
-    resp->error = meta_controller_mirror_request(c, req, api_trash_period(rq->node), &rq->arena,
-                                                 &result, &why);
+    KC_SET(resp, error,
+           meta_controller_mirror_request(c, req, api_trash_period(rq->node), &rq->arena, &result,
+                                          &why));
     /* An earlier attempt, whose response was lost, has removed it. */
     if (resp->error == KW_RESOURCE_NOT_FOUND && rq->first_attempt_index != 0 &&
         req->action_case == KVORUM__MIRROR_REQUEST__ACTION_REMOVE)

@@ -132,9 +132,8 @@ describe_groups(struct node_request *rq, const struct mirror_notes *notes, size_
         if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, note->name))
             continue;
         kvorum__mirror_sync_status__group__init(&items[i]);
-        items[i].has_name = true;
-        items[i].name = (ProtobufCBinaryData){(size_t)note->name.size,
-                                              (uint8_t *)kc_str(note->name.data)};
+        KC_SET(&items[i], name,
+               (ProtobufCBinaryData){(size_t)note->name.size, (uint8_t *)kc_str(note->name.data)});
         items[i].reason = note->reason;
         items[i].has_used_here = items[i].used_here = note->used_here;
         list[(*ret_count)++] = &items[i];
@@ -153,9 +152,8 @@ static Kvorum__MirrorPromotedStatus *describe_promoted(struct node_request *rq,
     ret->late = describe_topics(rq, &r->late, &ret->n_late);
     ret->unchecked = describe_topics(rq, &r->unchecked, &ret->n_unchecked);
     ret->retired = describe_topics(rq, &r->retired, &ret->n_retired);
-    ret->has_late_count = ret->has_unchecked_count = true;
-    ret->late_count = r->late.total;
-    ret->unchecked_count = r->unchecked.total;
+    KC_SET(ret, late_count, r->late.total);
+    KC_SET(ret, unchecked_count, r->unchecked.total);
     return ret;
 }
 
@@ -231,8 +229,7 @@ static void add_bounds(struct node_request *rq, const struct sync_survey *s,
             ends[k] = topic->partitions[k].end;
         }
         kvorum__mirror_offsets__init(o);
-        o->has_topic_id = true;
-        o->topic_id = kc_uuid_field(&topic->copy_id);
+        KC_SET(o, topic_id, kc_uuid_field(&topic->copy_id));
         o->log_starts = starts;
         o->offsets = ends;
         o->n_log_starts = o->n_offsets = count;
@@ -251,16 +248,13 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     found.promoted = describe_promoted(rq, &r->promoted);
     found.affected_groups = describe_groups(rq, &r->affected_groups, &found.n_affected_groups);
     found.selected_groups = describe_groups(rq, &r->selected_groups, &found.n_selected_groups);
-    found.has_affected_groups_count = found.has_selected_groups_count = true;
-    found.affected_groups_count = r->affected_groups.total;
-    found.selected_groups_count = r->selected_groups.total;
+    KC_SET(&found, affected_groups_count, r->affected_groups.total);
+    KC_SET(&found, selected_groups_count, r->selected_groups.total);
     found.topics = describe_topics(rq, &r->topics, &found.n_topics);
-    found.has_topics_count = found.has_groups_count = response.has_error = true;
-    found.topics_count = r->topics.total;
-    found.groups_count = r->groups.total;
-    found.has_compared_groups = true;
-    found.compared_groups = r->compared_groups;
-    response.error = r->error;
+    KC_SET(&found, topics_count, r->topics.total);
+    KC_SET(&found, groups_count, r->groups.total);
+    KC_SET(&found, compared_groups, r->compared_groups);
+    KC_SET(&response, error, r->error);
     response.message = kc_str(r->message);
     response.inventory = r->error == KW_NONE ? &found : NULL;
     if (rq->arena.failed) /* an allocation failed, so the lists are incomplete */
@@ -282,15 +276,13 @@ Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
     ret->age_ms = node_now(rq->node) - r->reached_ms;
     ret->error = r->error;
     ret->address_error = r->error == NULL ? r->address_error : NULL;
-    ret->has_skipped_topics_count = ret->has_skipped_groups_count = ret->has_waiting_count = true;
-    ret->has_copied_groups = ret->has_active_groups = ret->has_acls = true;
-    ret->skipped_topics_count = r->skipped_topics.total;
-    ret->skipped_groups_count = r->skipped_groups.total;
-    ret->waiting_count = r->waiting.total;
+    KC_SET(ret, skipped_topics_count, r->skipped_topics.total);
+    KC_SET(ret, skipped_groups_count, r->skipped_groups.total);
+    KC_SET(ret, waiting_count, r->waiting.total);
     ret->has_needs_force = ret->needs_force = r->needs_force;
-    ret->copied_groups = r->copied_groups;
-    ret->active_groups = r->active_groups;
-    ret->acls = (uint32_t)meta_mirror_acls_count(m);
+    KC_SET(ret, copied_groups, r->copied_groups);
+    KC_SET(ret, active_groups, r->active_groups);
+    KC_SET(ret, acls, (uint32_t)meta_mirror_acls_count(m));
     ret->skipped_topics = describe_topics(rq, &r->skipped_topics, &ret->n_skipped_topics);
     ret->waiting = describe_topics(rq, &r->waiting, &ret->n_waiting);
     ret->skipped_groups = describe_groups(rq, &r->skipped_groups, &ret->n_skipped_groups);

@@ -16,10 +16,9 @@ static void describe_recorded(const struct meta_partition *p, Kvorum__MirrorPart
     const struct meta_mirrored_partition *state = meta_mirrored_partition(p);
     const struct meta_mirror_halt *halt = meta_mirror_halt(p);
     kvorum__mirror_partition_status__init(ret);
-    ret->has_index = ret->has_leader = ret->has_leader_epoch = 1;
-    ret->index = p->index;
-    ret->leader = p->leader;
-    ret->leader_epoch = p->leader_epoch;
+    KC_SET(ret, index, p->index);
+    KC_SET(ret, leader, p->leader);
+    KC_SET(ret, leader_epoch, p->leader_epoch);
     ret->halt_reason = halt != NULL ? halt->reason : NULL;
     ret->halt_message = halt != NULL ? halt->message : NULL;
     ret->start_offset = meta_mirror_start_offset(p);
@@ -39,16 +38,14 @@ static void describe_led(struct node_request *rq, const struct node_partition *p
                          Kvorum__MirrorPartitionStatus *ret)
 {
     struct mirror_progress progress;
-    ret->has_led = ret->led = 1;
-    ret->has_log_start = ret->has_log_end = ret->has_high_watermark = ret->has_size_bytes = 1;
-    ret->log_start = node_partition_log_start(p);
-    ret->log_end = node_partition_log_end(p);
-    ret->high_watermark = node_partition_high_watermark(p);
-    ret->size_bytes = node_partition_size_bytes(p);
+    KC_SET(ret, led, true);
+    KC_SET(ret, log_start, node_partition_log_start(p));
+    KC_SET(ret, log_end, node_partition_log_end(p));
+    KC_SET(ret, high_watermark, node_partition_high_watermark(p));
+    KC_SET(ret, size_bytes, node_partition_size_bytes(p));
     if (!node_mirror_progress(p, &progress))
         return;
-    ret->has_activity = ret->has_lag_ms = 1;
-    ret->activity = progress.activity;
+    KC_SET(ret, activity, progress.activity);
     ret->has_unproved = ret->unproved = progress.unproved;
     ret->has_source_start = progress.source_start >= 0;
     ret->has_source_last_stable = progress.source_last_stable >= 0;
@@ -59,7 +56,7 @@ static void describe_led(struct node_request *rq, const struct node_partition *p
     ret->source_end = progress.source_end;
     ret->source_age_ms = progress.source_age_ms;
     ret->lag_records = progress.lag_records;
-    ret->lag_ms = progress.lag_ms;
+    KC_SET(ret, lag_ms, progress.lag_ms);
     ret->error = copy_text(rq, progress.error);
 }
 
@@ -96,12 +93,11 @@ static Kvorum__MirrorTopicStatus *describe_topic(struct node_request *rq,
         return NULL;
     kvorum__mirror_topic_status__init(ret);
     ret->name = t->name;
-    ret->has_topic_id = ret->has_state = ret->has_state_ms = ret->has_partitions_count = 1;
-    ret->topic_id = kc_uuid_field(&t->id);
-    ret->state = m->state;
+    KC_SET(ret, topic_id, kc_uuid_field(&t->id));
+    KC_SET(ret, state, m->state);
     ret->has_failed_over = ret->failed_over = m->failed_over;
-    ret->state_ms = m->state_ms;
-    ret->partitions_count = (int32_t)m->partitions_count;
+    KC_SET(ret, state_ms, m->state_ms);
+    KC_SET(ret, partitions_count, (int32_t)m->partitions_count);
     ret->partitions = list;
     for (size_t i = 0; i < m->partitions_count; i++) {
         Kvorum__MirrorPartitionStatus *item = describe_partition(rq, t->partitions[i], all);
@@ -160,10 +156,10 @@ static void describe_groups(struct node_request *rq, const struct meta_mirror *m
         if (!node_allows(rq, KW_ACL_DESCRIBE, KW_ACL_GROUP, groups[i].id))
             continue;
         kvorum__mirror_status__group__init(&items[i]);
-        items[i].has_name = items[i].has_promoted = 1;
-        items[i].name = (ProtobufCBinaryData){(size_t)groups[i].id.size,
-                                              (uint8_t *)kc_str(groups[i].id.data)};
-        items[i].promoted = !groups[i].waits || m->phase == META_MIRROR_ENDED;
+        KC_SET(
+            &items[i], name,
+            (ProtobufCBinaryData){(size_t)groups[i].id.size, (uint8_t *)kc_str(groups[i].id.data)});
+        KC_SET(&items[i], promoted, !groups[i].waits || m->phase == META_MIRROR_ENDED);
         ret->groups[ret->n_groups++] = &items[i];
     }
 }
@@ -182,10 +178,9 @@ static void describe_settings(const struct meta_mirror *m, Kvorum__MirrorSetting
     ret->reverses_ms = m->reverses_ms;
     ret->topics = m->topics;
     ret->groups = m->groups;
-    ret->has_acls = ret->has_throttle_bytes = 1;
-    ret->acls = m->acls;
+    KC_SET(ret, acls, m->acls);
     ret->has_wide_acls = ret->wide_acls = m->acls && !m->narrow_acls;
-    ret->throttle_bytes = m->throttle_bytes;
+    KC_SET(ret, throttle_bytes, m->throttle_bytes);
 }
 
 /* NULL if the arena refuses. */
@@ -202,29 +197,25 @@ static Kvorum__MirrorStatus *describe_mirror(struct node_request *rq, const stru
     ret->name = m->name;
     ret->settings = settings;
     ret->source_brokers = m->source_brokers;
-    ret->has_paused = ret->has_phase = ret->has_created_ms = ret->has_acls = 1;
-    ret->paused = m->paused;
-    ret->phase = m->phase;
+    KC_SET(ret, paused, m->paused);
+    KC_SET(ret, phase, m->phase);
     ret->has_reversal = m->reversal != META_REVERSAL_NONE;
     ret->reversal = m->reversal;
-    ret->created_ms = m->created_ms;
-    ret->acls = (uint32_t)meta_mirror_acls_count(m);
+    KC_SET(ret, created_ms, m->created_ms);
+    KC_SET(ret, acls, (uint32_t)meta_mirror_acls_count(m));
     describe_topics(rq, m, req, ret);
     describe_groups(rq, m, ret);
     ret->sync = api_mirror_sync_status(rq, m);
-    ret->has_copied_bytes = ret->has_copied_records = ret->has_errors = 1;
-    ret->copied_bytes = counters.bytes;
-    ret->copied_records = counters.records;
-    ret->errors = counters.errors;
-    ret->has_bytes_per_s = ret->has_backlog_bytes_per_s = 1;
-    ret->bytes_per_s = counters.bytes_per_s;
-    ret->backlog_bytes_per_s = counters.backlog_bytes_per_s;
+    KC_SET(ret, copied_bytes, counters.bytes);
+    KC_SET(ret, copied_records, counters.records);
+    KC_SET(ret, errors, counters.errors);
+    KC_SET(ret, bytes_per_s, counters.bytes_per_s);
+    KC_SET(ret, backlog_bytes_per_s, counters.backlog_bytes_per_s);
     /* The error may name any of the topics, so it is shown only if none is hidden from the
      * client. */
     if (counters.error != NULL && ret->hidden_topics == 0) {
         ret->error = copy_text(rq, counters.error);
-        ret->has_error_age_ms = 1;
-        ret->error_age_ms = counters.error_age_ms;
+        KC_SET(ret, error_age_ms, counters.error_age_ms);
     }
     return ret;
 }
@@ -233,8 +224,7 @@ void api_mirror_describe(struct node_request *rq, const char *name,
                          const Kvorum__MirrorRequest__Status *req, Kvorum__MirrorResponse *ret)
 {
     const struct meta_image *image = rq->node->image;
-    ret->has_applied_index = 1;
-    ret->applied_index = meta_image_last_index(image);
+    KC_SET(ret, applied_index, meta_image_last_index(image));
     ret->mirrors = kb_arena_calloc(&rq->arena, meta_mirrors_count(image), sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < meta_mirrors_count(image); i++) {
         const struct meta_mirror *m = meta_mirror_at(image, i);

@@ -35,8 +35,7 @@ static void fail(struct node_task *t)
 {
     struct mirror_check *c = check_of(t);
     Kvorum__MirrorSourceResponse response = KVORUM__MIRROR_SOURCE_RESPONSE__INIT;
-    response.has_error = true;
-    response.error = c->error != KW_NONE ? c->error : sync_failure_code(c->survey.failure);
+    KC_SET(&response, error, c->error != KW_NONE ? c->error : sync_failure_code(c->survey.failure));
     response.message = t->error;
     node_task_complete(t);
     c->caller.done(c->caller.arg, &response);

@@ -32,7 +32,7 @@ static void probe(struct node_task *t, const struct sync_group *groups, size_t c
     for (size_t i = 0; i < count;) {
         Kvorum__MirrorPeerRequest *q = kb_arena_new(&t->scratch, Kvorum__MirrorPeerRequest);
         kvorum__mirror_peer_request__init(q);
-        q->has_probe = q->probe = true;
+        KC_SET(q, probe, true);
         for (int32_t shard = groups[i].shard; i < count && groups[i].shard == shard; i++)
             import_add_group(q, &t->scratch, groups[i].id, groups[i].share);
         import_send_groups(t, q, on_probed, q);

@@ -1,5 +1,6 @@
 /* The findings of a check, and its response. */
 #include <inttypes.h>
+#include <stdckdint.h>
 
 #include "broker/features/mirror/check_private.h"
 #include "broker/features/registry/registry.h"
@@ -107,9 +108,7 @@ const char *check_version(const struct kw_api_versions_response *r)
 static int64_t add_capped(int64_t sum, uint64_t count, uint64_t times)
 {
     int64_t more = 0;
-    return __builtin_mul_overflow(count, times, &more) || __builtin_add_overflow(sum, more, &sum)
-               ? INT64_MAX
-               : sum;
+    return ckd_mul(&more, count, times) || ckd_add(&sum, sum, more) ? INT64_MAX : sum;
 }
 
 static void describe_topic(struct mirror_check *c, size_t index,
@@ -122,10 +121,9 @@ static void describe_topic(struct mirror_check *c, size_t index,
     ret->skipped = kc_str(facts->skipped);
     if (!topic->selected)
         return;
-    ret->has_partitions = ret->has_source_replication_factor = ret->has_replication_factor = true;
-    ret->partitions = topic->partitions_count;
-    ret->source_replication_factor = topic->replication_factor;
-    ret->replication_factor = sync_replication_factor(c->task.node, topic);
+    KC_SET(ret, partitions, topic->partitions_count);
+    KC_SET(ret, source_replication_factor, topic->replication_factor);
+    KC_SET(ret, replication_factor, sync_replication_factor(c->task.node, topic));
     ret->has_compacted = ret->compacted = facts->compacted;
     ret->has_size_bytes = facts->sized_partitions == topic->partitions_count;
     ret->size_bytes = add_capped(0, facts->size_bytes, 1);
@@ -275,9 +273,8 @@ void check_conclude(struct mirror_check *c)
     Kvorum__MirrorCheckResponse *r = &c->result;
     struct kb_arena *arena = &c->task.arena;
     r->cluster_id = kc_str(mirror_source_cluster_id(c->survey.client.source));
-    r->has_brokers = r->has_groups = true;
-    r->brokers = (uint32_t)c->survey.brokers_count;
-    r->groups = (uint32_t)c->survey.groups_count;
+    KC_SET(r, brokers, (uint32_t)c->survey.brokers_count);
+    KC_SET(r, groups, (uint32_t)c->survey.groups_count);
     conclude_topics(c);
     conclude_space(c);
     conclude_access(c);

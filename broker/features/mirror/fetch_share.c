@@ -94,8 +94,7 @@ static void ask_others(struct mirror_feed *f)
         Kvorum__MirrorOffsets topic = KVORUM__MIRROR_OFFSETS__INIT;
         if (t == NULL)
             continue;
-        topic.has_topic_id = true;
-        topic.topic_id = kc_uuid_field(&t->id);
+        KC_SET(&topic, topic_id, kc_uuid_field(&t->id));
         q.high_watermarks = (Kvorum__MirrorOffsets *[]){&topic};
         q.n_high_watermarks = 1;
         import_ask_broker(&f->share.task, broker_id, &q, on_demand, &f->share);

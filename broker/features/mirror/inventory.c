@@ -455,8 +455,7 @@ static void after_groups_listed(struct node_task *t)
     v->source_groups = v->survey.groups_count;
     for (size_t i = 0; !v->is_plan && topic != NULL && i < topic->partitions_count; i++) {
         Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-        q.has_list_shard = true;
-        q.list_shard = (int32_t)i;
+        KC_SET(&q, list_shard, (int32_t)i);
         import_ask_broker(t, topic->partitions[i]->leader, &q, on_local_groups, v);
     }
     node_task_then(t, compare_groups);

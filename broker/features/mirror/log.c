@@ -32,9 +32,8 @@ static int64_t stable_before_seal(const struct node_partition *p, int64_t offset
 void node_mirror_report_end(const struct node_partition *p, Kvorum__MirrorPartitionUpdate *u)
 {
     const struct meta_partition *m = node_partition_metadata(p);
-    u->has_copied_end = u->has_stable_end = true;
-    u->copied_end = epoch_start(p, meta_mirrored_partition(m)->seal_epoch);
-    u->stable_end = stable_before_seal(p, u->copied_end);
+    KC_SET(u, copied_end, epoch_start(p, meta_mirrored_partition(m)->seal_epoch));
+    KC_SET(u, stable_end, stable_before_seal(p, u->copied_end));
 }
 
 /* NULL if the arena refuses. */
@@ -67,11 +66,10 @@ static void describe_copied(const struct node_partition *p, const struct meta_pa
     int64_t end = epoch_start(p, state->seal_epoch);
     if (end <= ret->start || node_partition_epoch_at(p, end - 1) < 0)
         end = node_min_offset(end, state->copied_end);
-    ret->has_copied_end = ret->has_start_offset = true;
-    ret->copied_end = end;
+    KC_SET(ret, copied_end, end);
     ret->has_stable_end = end == state->copied_end;
     ret->stable_end = ret->has_stable_end ? state->stable_end : 0;
-    ret->start_offset = meta_mirror_start_offset(m);
+    KC_SET(ret, start_offset, meta_mirror_start_offset(m));
     ret->copied = epochs_new(arena, state->epochs_count + 1);
     for (size_t i = 0; i <= state->epochs_count; i++) {
         int64_t offset = i < state->epochs_count ? node_min_offset(state->epochs[i].offset, end)
@@ -102,19 +100,16 @@ Kvorum__MirrorLog *node_mirror_describe_log(const struct node_partition *p, stru
     if (ret == NULL)
         return NULL;
     kvorum__mirror_log__init(ret);
-    ret->has_partition = ret->has_compacted_below = true;
-    ret->partition = node_partition_index(p);
-    ret->compacted_below = compacted_below(p, m);
+    KC_SET(ret, partition, node_partition_index(p));
+    KC_SET(ret, compacted_below, compacted_below(p, m));
     if (!node_partition_leads(p) || node_partition_is_cut_off(p))
         return ret;
-    ret->has_leader_epoch = ret->has_replicas = ret->has_compacted = true;
-    ret->has_start = ret->has_end = ret->has_remote_end = true;
-    ret->leader_epoch = node_partition_leader_epoch(p);
-    ret->replicas = (uint32_t)m->replicas_count;
-    ret->compacted = node_partition_settings(p)->cleanup_compact || ret->compacted_below > 0;
-    ret->start = node_partition_log_start(p);
-    ret->end = node_partition_log_end(p);
-    ret->remote_end = meta_tier_state(m)->end_offset;
+    KC_SET(ret, leader_epoch, node_partition_leader_epoch(p));
+    KC_SET(ret, replicas, (uint32_t)m->replicas_count);
+    KC_SET(ret, compacted, node_partition_settings(p)->cleanup_compact || ret->compacted_below > 0);
+    KC_SET(ret, start, node_partition_log_start(p));
+    KC_SET(ret, end, node_partition_log_end(p));
+    KC_SET(ret, remote_end, meta_tier_state(m)->end_offset);
     node_partition_epochs(p, ret->start, ret->end, EPOCHS_MAX, &epochs);
     ret->epochs = epochs_new(arena, epochs.count);
     for (size_t i = 0; i < epochs.count; i++)

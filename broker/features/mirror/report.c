@@ -86,11 +86,10 @@ static void add_progress(struct mirror_copy *c, Kvorum__MirrorPartitionUpdate *u
     struct mirror_progress p = mirror_lag_progress(c);
     if (p.source_end < 0)
         return;
-    u->has_source_end = u->has_lag_records = u->has_source_ms = u->has_complete_as_of_ms = true;
-    u->source_end = p.source_end;
-    u->lag_records = p.lag_records;
-    u->source_ms = c->source.heard_ms;
-    u->complete_as_of_ms = c->complete_ms;
+    KC_SET(u, source_end, p.source_end);
+    KC_SET(u, lag_records, p.lag_records);
+    KC_SET(u, source_ms, c->source.heard_ms);
+    KC_SET(u, complete_as_of_ms, c->complete_ms);
     u->has_caught_up = u->caught_up = c->caught_up;
     c->report.progress_ms = node_now(c->node);
 }
@@ -98,19 +97,17 @@ static void add_progress(struct mirror_copy *c, Kvorum__MirrorPartitionUpdate *u
 static void describe(struct mirror_copy *c, Kvorum__MirrorPartitionUpdate *u)
 {
     kvorum__mirror_partition_update__init(u);
-    u->has_topic_id = u->has_partition = u->has_leader_epoch = true;
-    u->topic_id = (ProtobufCBinaryData){sizeof(c->key.topic_id), c->key.topic_id};
-    u->partition = c->key.index;
-    u->leader_epoch = c->leader_epoch;
+    KC_SET(u, topic_id, (ProtobufCBinaryData){sizeof(c->key.topic_id), c->key.topic_id});
+    KC_SET(u, partition, c->key.index);
+    KC_SET(u, leader_epoch, c->leader_epoch);
     if (c->state == COPY_NEW_EPOCH) {
-        u->has_source_epoch = u->has_source_epoch_offset = true;
-        u->source_epoch = c->report.epoch;
-        u->source_epoch_offset = c->report.epoch_offset;
+        KC_SET(u, source_epoch, c->report.epoch);
+        KC_SET(u, source_epoch_offset, c->report.epoch_offset);
     } else if (c->state == COPY_HALTING) {
         u->halt_reason = (char *)c->report.halt_reason;
         u->halt_message = c->error;
     } else if (c->state == COPY_SEALING) {
-        u->has_sealed = u->sealed = true;
+        KC_SET(u, sealed, true);
         node_mirror_report_end(c->partition, u);
     }
     add_progress(c, u);

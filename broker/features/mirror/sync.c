@@ -107,10 +107,8 @@ static void report_error(struct sync_poll *p)
 
 void sync_send_update(struct sync_poll *p, node_mirror_update_fn *fn)
 {
-    p->update.has_mirror_id = true;
-    p->update.mirror_id = p->poller->mirror_id;
-    p->update.has_changed_index = true;
-    p->update.changed_index = p->poller->changed_index;
+    KC_SET(&p->update, mirror_id, p->poller->mirror_id);
+    KC_SET(&p->update, changed_index, p->poller->changed_index);
     (void)node_mirror_update_send(&p->task, &p->update, fn, p);
 }
 

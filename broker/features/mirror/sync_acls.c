@@ -79,11 +79,10 @@ static void add_change(struct plan *plan, const struct kw_acl *acl, bool remove)
         return;
     Kvorum__MirrorAclUpdate *u = kb_arena_new(&p->task.scratch, Kvorum__MirrorAclUpdate);
     kvorum__mirror_acl_update__init(u);
-    u->has_resource_type = u->has_pattern_type = u->has_operation = u->has_permission_type = true;
-    u->resource_type = (uint8_t)acl->resource;
-    u->pattern_type = (uint8_t)acl->pattern;
-    u->operation = (uint8_t)acl->operation;
-    u->permission_type = (uint8_t)acl->permission;
+    KC_SET(u, resource_type, (uint8_t)acl->resource);
+    KC_SET(u, pattern_type, (uint8_t)acl->pattern);
+    KC_SET(u, operation, (uint8_t)acl->operation);
+    KC_SET(u, permission_type, (uint8_t)acl->permission);
     u->resource_name = text_of(plan, acl->name);
     u->principal = text_of(plan, acl->principal);
     u->host = text_of(plan, acl->host);

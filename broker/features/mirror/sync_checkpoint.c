@@ -173,8 +173,7 @@ static void allow_starts(struct sync_poll *p, const struct sync_survey *s, int32
             if (o == NULL) {
                 o = kb_arena_new(arena, Kvorum__MirrorOffsets);
                 kvorum__mirror_offsets__init(o);
-                o->has_topic_id = true;
-                o->topic_id = kc_uuid_field(&topic->copy_id);
+                KC_SET(o, topic_id, kc_uuid_field(&topic->copy_id));
                 *NODE_PUSH(arena, q.high_watermarks, q.n_high_watermarks) = o;
             }
             *NODE_PUSH(arena, o->partitions, o->n_partitions) = k;

@@ -90,8 +90,8 @@ static void delete_confirmed(struct node_task *t)
         Kvorum__MirrorTopicUpdate *u = kb_arena_new(&t->scratch, Kvorum__MirrorTopicUpdate);
         kvorum__mirror_topic_update__init(u);
         u->name = o->name;
-        u->has_topic_id = u->has_deleted = u->deleted = true;
-        u->topic_id = kc_uuid_field(&o->copy_id);
+        KC_SET(u, deleted, true);
+        KC_SET(u, topic_id, kc_uuid_field(&o->copy_id));
         *NODE_PUSH(&t->scratch, p->update.topics, p->update.n_topics) = u;
     }
     if (p->update.n_topics > 0)

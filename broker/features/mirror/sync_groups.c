@@ -55,8 +55,7 @@ void sync_send_groups(struct sync_poll *p, Kvorum__MirrorPeerRequest *q, struct 
 {
     struct write *w = kb_arena_new(&p->task.scratch, struct write);
     *w = (struct write){groups, q->n_groups, then, arg};
-    q->has_applied_index = true;
-    q->applied_index = p->applied_index;
+    KC_SET(q, applied_index, p->applied_index);
     import_send_groups(&p->task, q, on_written, w);
 }
 
@@ -116,8 +115,8 @@ static void send_listings(struct sync_poll *p)
     for (size_t i = 0, next = 0; i < topic->partitions_count; i++) {
         Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
         Kvorum__MirrorListing listing = KVORUM__MIRROR_LISTING__INIT;
-        q.has_applied_index = listing.has_mirror_id = listing.has_shard = true;
-        q.applied_index = p->applied_index;
+        listing.has_mirror_id = listing.has_shard = true;
+        KC_SET(&q, applied_index, p->applied_index);
         q.listing = &listing;
         listing.mirror_id = p->poller->mirror_id;
         listing.shard = (int32_t)i;

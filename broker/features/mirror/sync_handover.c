@@ -134,11 +134,11 @@ static void add_handover(struct sync_poll *p, struct kw_str id, struct meta_comm
 {
     Kvorum__MirrorHandover *h = kb_arena_new(&p->task.scratch, Kvorum__MirrorHandover);
     kvorum__mirror_handover__init(h);
-    h->has_group = h->has_commits_count = h->has_commits_sum = true;
-    h->group = (ProtobufCBinaryData){
-        (size_t)id.size, (uint8_t *)kb_arena_strndup(&p->task.scratch, id.data, (size_t)id.size)};
-    h->commits_count = commits.count;
-    h->commits_sum = commits.sum;
+    KC_SET(h, group,
+           (ProtobufCBinaryData){(size_t)id.size, (uint8_t *)kb_arena_strndup(
+                                                      &p->task.scratch, id.data, (size_t)id.size)});
+    KC_SET(h, commits_count, commits.count);
+    KC_SET(h, commits_sum, commits.sum);
     *NODE_PUSH(&p->task.scratch, p->update.handovers, p->update.n_handovers) = h;
 }
 

@@ -90,8 +90,7 @@ static void read_high_watermarks(struct node_task *t)
                 continue;
             Kvorum__MirrorOffsets *o = kb_arena_new(&t->scratch, Kvorum__MirrorOffsets);
             kvorum__mirror_offsets__init(o);
-            o->has_topic_id = true;
-            o->topic_id = kc_uuid_field(&copy->id);
+            KC_SET(o, topic_id, kc_uuid_field(&copy->id));
             *NODE_PUSH(&t->scratch, q.high_watermarks, q.n_high_watermarks) = o;
         }
         if (q.n_high_watermarks > 0)
@@ -298,22 +297,19 @@ void sync_request_seal(struct sync_poll *p)
     const struct meta_image *image = p->task.node->image;
     Kvorum__MirrorReady *ready = kb_arena_new(&p->task.scratch, Kvorum__MirrorReady);
     kvorum__mirror_ready__init(ready);
-    ready->has_changed_index = true;
-    ready->changed_index = p->poller->changed_index;
+    KC_SET(ready, changed_index, p->poller->changed_index);
     for (size_t i = 0; i < meta_image_topics_count(image); i++) {
         const struct meta_topic *copy = meta_image_topic_at(image, i);
         if (!is_promoting(p, copy))
             continue;
         Kvorum__MirrorReady__Topic *t = kb_arena_new(&p->task.scratch, Kvorum__MirrorReady__Topic);
         kvorum__mirror_ready__topic__init(t);
-        t->has_topic_id = t->has_partitions = true;
-        t->topic_id = kc_uuid_field(&copy->id);
-        t->partitions = (int32_t)copy->partitions_count;
+        KC_SET(t, topic_id, kc_uuid_field(&copy->id));
+        KC_SET(t, partitions, (int32_t)copy->partitions_count);
         const struct quiet *q = kb_map_get(&p->poller->promotion.quiet, copy->created_index);
         if (q != NULL && q->commits.known) {
-            t->has_commits_count = t->has_commits_sum = true;
-            t->commits_count = q->commits.count;
-            t->commits_sum = q->commits.sum;
+            KC_SET(t, commits_count, q->commits.count);
+            KC_SET(t, commits_sum, q->commits.sum);
         }
         *NODE_PUSH(&p->task.scratch, ready->topics, ready->n_topics) = t;
     }

@@ -37,9 +37,8 @@ static Kvorum__MirrorTopicUpdate *add_update(struct sync_poll *p, const struct s
     u->name = kc_str(topic->name);
     u->has_topic_id = topic->role == SYNC_TOPIC_COPIED;
     u->topic_id = kc_uuid_field(&topic->copy_id);
-    u->has_source_topic_id = u->has_partitions = true;
-    u->source_topic_id = kc_uuid_field(&topic->id);
-    u->partitions = topic->partitions_count;
+    KC_SET(u, source_topic_id, kc_uuid_field(&topic->id));
+    KC_SET(u, partitions, topic->partitions_count);
     u->has_replication_factor = !u->has_topic_id;
     u->replication_factor = sync_replication_factor(p->task.node, topic);
     *NODE_PUSH(&p->task.scratch, p->update.topics, p->update.n_topics) = u;
@@ -49,7 +48,7 @@ static Kvorum__MirrorTopicUpdate *add_update(struct sync_poll *p, const struct s
 static void set_configs(struct sync_poll *p, Kvorum__MirrorTopicUpdate *u,
                         const struct sync_configs *configs)
 {
-    u->has_set_configs = u->set_configs = true;
+    KC_SET(u, set_configs, true);
     for (int i = 0; i < META_TOPIC_KEY_COUNT_; i++) {
         if (configs->values[i] == NULL)
             continue;

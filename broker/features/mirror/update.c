@@ -16,8 +16,7 @@ static void on_response(void *arg, int32_t error, struct kb_view response)
     struct kb_arena arena;
     Kvorum__MirrorUpdateResult failure = KVORUM__MIRROR_UPDATE_RESULT__INIT;
     ProtobufCMessage *result = NULL;
-    failure.has_error = 1;
-    failure.error = error != KW_NONE ? error : KW_NOT_CONTROLLER;
+    KC_SET(&failure, error, error != KW_NONE ? error : KW_NOT_CONTROLLER);
     kb_arena_init(&arena, ARENA_BYTES);
     if (error != KW_NONE || response.size == 0 ||
         kc_unpack(&kvorum__mirror_update_result__descriptor, &arena, response, KC_FRAME_BYTES_MAX,
@@ -35,8 +34,7 @@ struct node_mirror_update *node_mirror_update_send(struct node_task *parent,
 {
     struct node_mirror_update *u = kb_new(struct node_mirror_update);
     Kvorum__MirrorUpdate stamped = *update;
-    stamped.has_controller_term = 1;
-    stamped.controller_term = node_quorum_term(parent->node);
+    KC_SET(&stamped, controller_term, node_quorum_term(parent->node));
     u->fn = fn;
     u->arg = arg;
     node_task_start(&u->task, parent, NULL);

@@ -205,10 +205,9 @@ static void halt_partition(struct mirror_verify *v)
     Kvorum__MirrorUpdate update = KVORUM__MIRROR_UPDATE__INIT;
     if (p == NULL || !meta_topic_is_copying(p->topic) || v->result.halt_reason != NULL)
         return;
-    item.has_topic_id = item.has_partition = item.has_leader_epoch = true;
-    item.topic_id = kc_uuid_field(&v->topic_id);
-    item.partition = p->index;
-    item.leader_epoch = p->leader_epoch;
+    KC_SET(&item, topic_id, kc_uuid_field(&v->topic_id));
+    KC_SET(&item, partition, p->index);
+    KC_SET(&item, leader_epoch, p->leader_epoch);
     item.halt_reason = kc_str("diverged");
     item.halt_message = kb_arena_printf(
         &v->task.arena, "A verification found a difference at offset %" PRId64 ": %s.",
@@ -240,18 +239,16 @@ static void conclude(struct node_task *t)
     } else if (c->difference == NULL && c->next_offset == r->from_offset) {
         refuse(v, KW_NETWORK_EXCEPTION, "the source sent no records; it may throttle the mirror");
     }
-    r->has_from_offset = r->has_next_offset = r->has_end_offset = r->has_source_end = true;
-    r->has_source_checksum = r->has_local_checksum = r->has_source_start = r->has_local_start =
-        true;
-    r->has_batches = r->has_records = r->has_size_bytes = r->has_compacted_records = true;
+    r->has_from_offset = r->has_end_offset = r->has_source_end = true;
+    r->has_source_start = r->has_local_start = true;
     r->has_wanted_end = true;
-    r->next_offset = c->next_offset;
-    r->source_checksum = c->source.checksum;
-    r->local_checksum = c->local.checksum;
-    r->batches = c->batches;
-    r->records = c->records;
-    r->size_bytes = c->size_bytes;
-    r->compacted_records = c->compacted_records;
+    KC_SET(r, next_offset, c->next_offset);
+    KC_SET(r, source_checksum, c->source.checksum);
+    KC_SET(r, local_checksum, c->local.checksum);
+    KC_SET(r, batches, c->batches);
+    KC_SET(r, records, c->records);
+    KC_SET(r, size_bytes, c->size_bytes);
+    KC_SET(r, compacted_records, c->compacted_records);
     r->has_differing_offset = c->difference != NULL;
     r->differing_offset = c->differing_offset;
     r->difference = kc_str(c->difference);

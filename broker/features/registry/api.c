@@ -37,8 +37,7 @@ static void redirect(struct node_request *rq, int32_t leader_id)
     Kvorum__RegistryResponse response = KVORUM__REGISTRY_RESPONSE__INIT;
     kc_response_set_error(&response.base, KW_NOT_COORDINATOR,
                           "The topic " KC_REGISTRY_TOPIC " has no leader that can be reached.");
-    response.has_leader_id = true;
-    response.leader_id = leader_id;
+    KC_SET(&response, leader_id, leader_id);
     node_request_respond(rq, &response);
 }
 

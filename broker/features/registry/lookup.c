@@ -21,8 +21,8 @@ static struct kb_block *request_frame(const struct node_lookup *lookup)
     find.subject = kc_str(lookup->subject);
     find.has_version = lookup->subject != NULL;
     find.version = lookup->version;
-    find.has_limit = find.has_deleted = find.deleted = true;
-    find.limit = 1;
+    KC_SET(&find, deleted, true);
+    KC_SET(&find, limit, 1);
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_FIND;
     request.find = &find;
     kw_writer_init(&w, &chain);
@@ -69,8 +69,7 @@ void node_registry_look_up(struct node *n, struct node_lookup *lookup)
                                                         : NODE_PRINCIPAL_ANONYMOUS);
     origin.roles = kc_str(lookup->roles);
     origin.client_host = kc_str(lookup->host);
-    origin.has_acl_mode = true;
-    origin.acl_mode = node_acl_mode_of(n, origin.principal, origin.roles);
+    KC_SET(&origin, acl_mode, node_acl_mode_of(n, origin.principal, origin.roles));
     m.body_case = KVORUM__PEER_MESSAGE__BODY_REGISTRY_LOOKUP;
     m.registry_lookup = &origin;
     (void)node_call_send(n, (struct node_call){.node_id = t != NULL

@@ -255,9 +255,9 @@ static void update_ids(struct machine *m, int32_t imported_id, bool reserve)
     int32_t highest = reg_shard_stats(m->state)->highest_id;
     if (!node_task_is_ready(&m->task))
         return;
-    q.has_leader_epoch = q.has_highest = q.has_reserve = true;
-    q.leader_epoch = node_partition_leader_epoch(coord_partition(m->shard));
-    q.highest = imported_id > highest ? imported_id : highest;
+    q.has_reserve = true;
+    KC_SET(&q, leader_epoch, node_partition_leader_epoch(coord_partition(m->shard)));
+    KC_SET(&q, highest, imported_id > highest ? imported_id : highest);
     q.reserve = m->reserving = reserve;
     node_task_update(&m->task, NODE_UPDATE_SCHEMA_IDS, &q.base, on_ids, m);
 }
@@ -316,8 +316,7 @@ static void look(struct node_task *task)
 static void respond_unavailable(const struct reg_command *c, const char *text)
 {
     kvorum__registry_response__init(c->response);
-    c->response->has_code = true;
-    c->response->code = KC_REGISTRY_UNAVAILABLE;
+    KC_SET(c->response, code, KC_REGISTRY_UNAVAILABLE);
     c->response->message = kc_str(text);
 }
 
@@ -395,8 +394,7 @@ const char *node_registry_run(struct coord_shard *s, struct reg_command *c, uint
     c->recorded_id = meta_highest_schema_id(n->image);
     c->highest_legacy_id = highest_legacy_id(m);
     enum reg_outcome outcome = reg_shard_run(m->state, c);
-    c->response->has_load_id = true;
-    c->response->load_id = m->load_id;
+    KC_SET(c->response, load_id, m->load_id);
     if (outcome == REG_DONE && c->fx->records_count > 0 && adds_protobuf(c->request) &&
         lacks_legacy_mark(m))
         reg_shard_mark_legacy(c->fx, c->highest_legacy_id);

@@ -193,8 +193,7 @@ static void prepare(Kvorum__BackupPartition *p)
 {
     p->has_tiered_end = false;
     p->tiered_manifest = NULL;
-    p->has_saved_end = true;
-    p->saved_end = p->end_offset;
+    KC_SET(p, saved_end, p->end_offset);
 }
 
 static bool is_empty(const Kvorum__BackupTopic *t)

@@ -331,13 +331,12 @@ static bool describe(struct restore_download *d, const struct node_partition *p,
                                                                     : &d->all->load_attempts;
     struct meta_restore_problem problem = restore_problem_of(attempts);
     kvorum__restore_progress__init(ret);
-    ret->has_topic_id = ret->has_partition = ret->has_leader_epoch = ret->has_done_bytes = true;
-    ret->topic_id = kc_uuid_field(&d->topic_id);
-    ret->partition = d->key.index;
-    ret->leader_epoch = d->leader_epoch;
-    ret->done_bytes = d->remaining_bytes < recorded->size_bytes
-                          ? recorded->size_bytes - d->remaining_bytes
-                          : recorded->done_bytes;
+    KC_SET(ret, topic_id, kc_uuid_field(&d->topic_id));
+    KC_SET(ret, partition, d->key.index);
+    KC_SET(ret, leader_epoch, d->leader_epoch);
+    KC_SET(ret, done_bytes,
+           d->remaining_bytes < recorded->size_bytes ? recorded->size_bytes - d->remaining_bytes
+                                                     : recorded->done_bytes);
     ret->has_complete_epoch = is_complete(d, p);
     ret->complete_epoch = d->leader_epoch;
     if (ret->has_complete_epoch)
@@ -373,8 +372,7 @@ static void report(struct node_restores *all)
     if (progress)
         all->progress_ms = now_ms;
     list.partitions = pointers;
-    update.has_restore_id = true;
-    update.restore_id = all->id;
+    KC_SET(&update, restore_id, all->id);
     update.kind_case = KVORUM__RESTORE_UPDATE__KIND_REPORT;
     update.report = &list;
     if (list.n_partitions > 0)

@@ -38,8 +38,7 @@ static void on_stepped(void *arg, int32_t error, struct kb_view response)
 
 static void send_update(struct restore_driver *d, Kvorum__RestoreUpdate *u, node_update_fn *fn)
 {
-    u->has_restore_id = true;
-    u->restore_id = d->all->id;
+    KC_SET(u, restore_id, d->all->id);
     node_task_update(&d->task, NODE_UPDATE_RESTORE, &u->base, fn, d);
 }
 
@@ -100,12 +99,10 @@ static void add_grant(struct restore_driver *d, const char *principal)
     Kc__AclRecord *acl = kb_arena_new(arena, Kc__AclRecord);
     kc__record__init(record);
     kc__acl_record__init(acl);
-    acl->has_resource_type = acl->has_pattern_type = true;
-    acl->has_operation = acl->has_permission_type = true;
-    acl->resource_type = KW_ACL_CLUSTER;
-    acl->pattern_type = KW_ACL_LITERAL;
-    acl->operation = KW_ACL_ALTER;
-    acl->permission_type = KW_ACL_ALLOW;
+    KC_SET(acl, resource_type, KW_ACL_CLUSTER);
+    KC_SET(acl, pattern_type, KW_ACL_LITERAL);
+    KC_SET(acl, operation, KW_ACL_ALTER);
+    KC_SET(acl, permission_type, KW_ACL_ALLOW);
     acl->resource_name = kc_str(KW_ACL_CLUSTER_NAME.data);
     acl->principal = kb_arena_printf(arena, "%s", principal);
     acl->host = kc_str("*");
@@ -202,9 +199,9 @@ static void take_step(struct restore_driver *d, const struct meta_restore *r,
 {
     Kvorum__RestoreStep *s = &d->step;
     kvorum__restore_step__init(s);
-    s->has_phase = s->has_next_item = s->has_items = s->has_last = true;
-    s->phase = r->phase;
-    s->next_item = r->next_item;
+    s->has_items = s->has_last = true;
+    KC_SET(s, phase, r->phase);
+    KC_SET(s, next_item, r->next_item);
     if (follows_topics(r))
         restore_omit_inherited(d);
     if (r->phase == META_RESTORE_SETTINGS)

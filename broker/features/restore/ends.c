@@ -355,8 +355,7 @@ static void on_partitions_listed(void *arg, const struct kb_bucket_result *r)
 static void begin_search(struct node_task *t)
 {
     struct search *s = (struct search *)t;
-    s->p->has_saved_end = true;
-    s->p->saved_end = s->p->end_offset;
+    KC_SET(s->p, saved_end, s->p->end_offset);
     s->latest = (struct tier_name){.bootstrap_id = s->all->index->contents->summary->bootstrap_id,
                                    .area = TIER_AREA_TIER,
                                    .partition = (int32_t)s->number};

@@ -17,12 +17,12 @@ static void status(struct node_request *rq, Kvorum__StatusResponse *ret)
         return;
     kvorum__status_backups__restore__init(w);
     w->backup = s->options->backup;
-    API_SET(w, partitions, s->partitions);
-    API_SET(w, complete_partitions, s->complete_partitions);
-    API_SET(w, total_bytes, s->total_bytes);
-    API_SET(w, done_bytes, s->done_bytes);
+    KC_SET(w, partitions, s->partitions);
+    KC_SET(w, complete_partitions, s->complete_partitions);
+    KC_SET(w, total_bytes, s->total_bytes);
+    KC_SET(w, done_bytes, s->done_bytes);
     for (size_t i = 0; i < s->n_problems; i++)
-        API_SET(w, stuck, w->stuck || s->problems[i]->lasting);
+        KC_SET(w, stuck, w->stuck || s->problems[i]->lasting);
     ret->backups->restore = w;
 }
 

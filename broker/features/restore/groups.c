@@ -107,9 +107,8 @@ static bool take_result(struct restore_driver *d, const Kvorum__BackupGroup *g, 
 static Kvorum__MirrorPeerRequest request_for(struct restore_driver *d, const Kvorum__BackupGroup *g)
 {
     Kvorum__MirrorPeerRequest q = KVORUM__MIRROR_PEER_REQUEST__INIT;
-    q.has_applied_index = q.has_restore_id = true;
-    q.applied_index = node_quorum_applied(d->task.node);
-    q.restore_id = d->all->id;
+    KC_SET(&q, applied_index, node_quorum_applied(d->task.node));
+    KC_SET(&q, restore_id, d->all->id);
     import_add_group(&q, &d->task.scratch, id_of(g), g->share);
     return q;
 }

@@ -104,13 +104,12 @@ static Kvorum__BackupTopic *topic_of(struct newer *w, const struct kb_uuid *id,
         tiered.value = kc_str("true");
         t.configs = configs;
         t.n_configs = t.partition_count = 1;
-        t.has_replication_factor = t.has_retention_ms = t.has_retention_bytes = true;
-        t.replication_factor = UNKNOWN_REPLICATION_FACTOR;
+        t.has_retention_ms = t.has_retention_bytes = true;
+        KC_SET(&t, replication_factor, UNKNOWN_REPLICATION_FACTOR);
         t.retention_ms = t.retention_bytes = -1;
-        t.has_cleanup_delete = t.cleanup_delete = true;
+        KC_SET(&t, cleanup_delete, true);
     }
-    t.has_topic_id = true;
-    t.topic_id = kc_uuid_field(id);
+    KC_SET(&t, topic_id, kc_uuid_field(id));
     Kvorum__BackupTopic *ret = backup_index_clone(w->all->index, &t.base);
     restore_add_partitions(w->all->index, ret, t.partition_count);
     kb_arena_release(&arena);

@@ -34,8 +34,7 @@ void restore_find(struct restore_planner *p, bool error, const char *kind, const
 {
     Kvorum__RestorePlan__Finding *f = kb_arena_new(p->arena, Kvorum__RestorePlan__Finding);
     kvorum__restore_plan__finding__init(f);
-    f->has_error = true;
-    f->error = error;
+    KC_SET(f, error, error);
     f->kind = kc_str(kind);
     f->text = kc_str(text);
     *NODE_PUSH(p->arena, p->plan.findings, p->plan.n_findings) = f;
@@ -144,14 +143,14 @@ static void plan_topic(struct restore_planner *p, struct survey *s, const Kvorum
     const Kvorum__RestoreNewTopic *t = restore_new_topic(&s->target, from, scratch, &changes);
     Kvorum__RestorePlan__Topic *item = kb_arena_new(p->arena, Kvorum__RestorePlan__Topic);
     kvorum__restore_plan__topic__init(item);
-    item->has_partitions = item->has_replication_factor = item->has_records = true;
-    item->has_original_replication_factor = item->has_download_bytes = true;
-    item->has_inherited_bytes = item->has_tiered = true;
+    item->has_records = true;
+    item->has_download_bytes = true;
+    item->has_inherited_bytes = true;
     item->name = t->name;
-    item->partitions = (int32_t)from->n_partitions;
-    item->original_replication_factor = from->replication_factor;
-    item->replication_factor = meta_restore_replication(image, from->replication_factor);
-    item->tiered = restore_is_tiered(t->configs, t->n_configs);
+    KC_SET(item, partitions, (int32_t)from->n_partitions);
+    KC_SET(item, original_replication_factor, from->replication_factor);
+    KC_SET(item, replication_factor, meta_restore_replication(image, from->replication_factor));
+    KC_SET(item, tiered, restore_is_tiered(t->configs, t->n_configs));
     item->has_retention_pause_ms = has_retention(p, from);
     if (item->has_retention_pause_ms)
         item->retention_pause_ms = meta_retention_pause_for(image, from->retention_ms);
@@ -497,14 +496,14 @@ void restore_plan(struct restore_planner *p)
     const Kvorum__BackupSummary *backup = p->index->summary;
     struct survey s = {.target = {p->node->image, future_defaults(p), p->options, p->index}};
     struct kb_arena scratch;
-    plan->has_backup_ms = plan->has_own_backup = plan->has_topics_count = true;
+    plan->has_topics_count = true;
     plan->has_partitions = plan->has_groups = plan->has_share_groups = plan->has_users = true;
     plan->has_acls = plan->has_quotas = plan->has_configs = plan->has_download_bytes = true;
     plan->has_inherited_bytes = plan->has_needed_bytes = true;
     plan->backup = backup->id;
-    plan->backup_ms = backup->started_ms;
+    KC_SET(plan, backup_ms, backup->started_ms);
     plan->cluster_id = backup->cluster_id;
-    plan->own_backup = restore_is_own(p->node->image, backup);
+    KC_SET(plan, own_backup, restore_is_own(p->node->image, backup));
     kb_arena_init(&scratch, SIZE_MAX / 2);
     for (size_t i = 0; i < p->index->n_topics; i++) {
         if (restore_selects(p->options, p->index->topics[i]))

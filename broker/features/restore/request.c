@@ -37,8 +37,7 @@ void node_restore_request_cancel(struct node_restore_request *r)
 static void finish(struct node_restore_request *r, int32_t error, const char *message)
 {
     Kvorum__RestoreResponse response = KVORUM__RESTORE_RESPONSE__INIT;
-    response.has_error = true;
-    response.error = error;
+    KC_SET(&response, error, error);
     response.message = kc_str(message);
     if (r->planner.plan.backup != NULL && !r->sent)
         response.plan = &r->planner.plan;
@@ -87,10 +86,9 @@ static void send_cancel(struct node_restore_request *r)
 {
     Kvorum__RestoreUpdate u = KVORUM__RESTORE_UPDATE__INIT;
     Kvorum__RestoreUpdate__Cancel cancel = KVORUM__RESTORE_UPDATE__CANCEL__INIT;
-    cancel.has_deleted_ms = cancel.has_expires_ms = u.has_restore_id = true;
-    cancel.deleted_ms = r->caller.trash.deleted_ms;
-    cancel.expires_ms = r->caller.trash.expires_ms;
-    u.restore_id = r->request->cancel;
+    KC_SET(&cancel, deleted_ms, r->caller.trash.deleted_ms);
+    KC_SET(&cancel, expires_ms, r->caller.trash.expires_ms);
+    KC_SET(&u, restore_id, r->request->cancel);
     u.kind_case = KVORUM__RESTORE_UPDATE__KIND_CANCEL;
     u.cancel = &cancel;
     send_update(r, &u);
@@ -102,8 +100,7 @@ static void send_begin(struct node_restore_request *r)
     Kvorum__RestoreUpdate__Begin begin = KVORUM__RESTORE_UPDATE__BEGIN__INIT;
     Kvorum__RestoreHead head = KVORUM__RESTORE_HEAD__INIT;
     head.options = &r->wanted;
-    head.has_request_id = true;
-    head.request_id = r->request->start->request_id;
+    KC_SET(&head, request_id, r->request->start->request_id);
     head.principal = r->caller.admin != NULL ? kc_str(r->caller.admin->principal) : NULL;
     head.host = r->caller.admin != NULL ? kc_str(r->caller.admin->host) : NULL;
     head.roles = r->caller.admin != NULL ? kc_str(r->caller.admin->roles) : NULL;

@@ -90,15 +90,13 @@ static Kvorum__BackupGroup *group_new(struct restore_ends *all, const struct row
     Kvorum__BackupGroup g = KVORUM__BACKUP_GROUP__INIT;
     Kvorum__BackupGroup__Topic *t = NULL;
     kb_arena_reset(arena);
-    g.has_id = g.has_share = true;
-    g.id = rows->group->id;
-    g.share = rows->group->share;
+    KC_SET(&g, id, rows->group->id);
+    KC_SET(&g, share, rows->group->share);
     for (const struct row *row = rows; row < rows + count; row++) {
         if (t == NULL || bytes_order(&t->topic_id, &row->topic->topic_id) != 0) {
             t = kb_arena_new(arena, Kvorum__BackupGroup__Topic);
             kvorum__backup_group__topic__init(t);
-            t->has_topic_id = true;
-            t->topic_id = row->topic->topic_id;
+            KC_SET(t, topic_id, row->topic->topic_id);
             *NODE_PUSH(arena, g.topics, g.n_topics) = t;
         }
         *NODE_PUSH(arena, t->partitions, t->n_partitions) = row->partition;

@@ -18,8 +18,7 @@ static void add_problem(Kvorum__RestoreStatus *to, struct kb_arena *arena,
     p->has_partition = m != NULL;
     p->partition = m != NULL ? m->index : 0;
     p->text = problem.text;
-    p->has_lasting = true;
-    p->lasting = problem.lasting;
+    KC_SET(p, lasting, problem.lasting);
     to->problems[to->n_problems++] = p;
 }
 
@@ -59,25 +58,22 @@ Kvorum__RestoreStatus *node_restore_status(const struct meta_image *image, struc
     struct meta_restore_totals totals = meta_restore_totals(image, r);
     kvorum__restore_status__init(s);
     meta_restore_options_fill(&r->options, options);
-    s->has_id = s->has_running = s->has_started_ms = s->has_topics = s->has_writable_topics = true;
-    s->has_partitions = s->has_complete_partitions = s->has_total_bytes = s->has_done_bytes = true;
-    s->has_omissions_count = true;
-    s->id = r->id;
+    KC_SET(s, id, r->id);
     s->options = options;
     s->phase = kc_str(meta_restore_phase_name(r->phase));
-    s->running = r->phase < META_RESTORE_DONE;
-    s->started_ms = r->started_ms;
+    KC_SET(s, running, r->phase < META_RESTORE_DONE);
+    KC_SET(s, started_ms, r->started_ms);
     s->has_ended_ms = !s->running;
     s->ended_ms = r->ended_ms;
-    s->topics = totals.topics;
-    s->writable_topics = totals.writable_topics;
-    s->partitions = totals.partitions;
-    s->complete_partitions = totals.complete_partitions;
-    s->total_bytes = totals.size_bytes;
-    s->done_bytes = totals.done_bytes;
+    KC_SET(s, topics, totals.topics);
+    KC_SET(s, writable_topics, totals.writable_topics);
+    KC_SET(s, partitions, totals.partitions);
+    KC_SET(s, complete_partitions, totals.complete_partitions);
+    KC_SET(s, total_bytes, totals.size_bytes);
+    KC_SET(s, done_bytes, totals.done_bytes);
     s->omissions = (char **)(uintptr_t)r->omissions;
     s->n_omissions = r->omissions_kept;
-    s->omissions_count = r->omissions_count;
+    KC_SET(s, omissions_count, r->omissions_count);
     s->problems = problems;
     add_problem(s, arena, NULL, r->problem);
     add_problems(s, image, arena, true);

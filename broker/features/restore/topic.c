@@ -158,15 +158,13 @@ static Kc__TierRecord *inherit(const Kvorum__BackupTopic *t, size_t partition,
     size_t epochs = TOPIC_EPOCHS_MAX / t->n_partitions;
     epochs = epochs < META_TIER_EPOCHS_MAX ? epochs : META_TIER_EPOCHS_MAX;
     kc__tier_record__init(r);
-    r->has_partition = r->has_start_offset = r->has_end_offset = r->has_last_epoch = true;
-    r->has_size_bytes = r->has_max_timestamp = true;
-    r->partition = (int32_t)partition;
+    KC_SET(r, partition, (int32_t)partition);
     r->manifest = p->tiered_manifest;
-    r->start_offset = p->start_offset;
-    r->end_offset = p->tiered_end;
-    r->last_epoch = p->last_epoch;
-    r->size_bytes = p->tiered_bytes;
-    r->max_timestamp = p->tiered_max_timestamp;
+    KC_SET(r, start_offset, p->start_offset);
+    KC_SET(r, end_offset, p->tiered_end);
+    KC_SET(r, last_epoch, p->last_epoch);
+    KC_SET(r, size_bytes, p->tiered_bytes);
+    KC_SET(r, max_timestamp, p->tiered_max_timestamp);
     if (p->n_tiered_epochs == 0)
         return r;
     r->n_epochs = r->n_epoch_starts = epochs < p->n_tiered_epochs ? epochs : p->n_tiered_epochs;
@@ -203,9 +201,9 @@ Kvorum__RestoreNewTopic *restore_new_topic(const struct restore_target *target,
     Kvorum__RestoreNewTopic *to = kb_arena_new(arena, Kvorum__RestoreNewTopic);
     kvorum__restore_new_topic__init(to);
     to->name = o->new_name != NULL ? o->new_name : t->name;
-    to->has_source_topic_id = to->has_replication_factor = to->has_leader_epoch = true;
-    to->source_topic_id = t->topic_id;
-    to->replication_factor = t->replication_factor;
+    to->has_leader_epoch = true;
+    KC_SET(to, source_topic_id, t->topic_id);
+    KC_SET(to, replication_factor, t->replication_factor);
     add_configs(target, t, arena, to);
     *ret_changes = meta_restore_fit_configs(target->image, &target->defaults, to, arena);
     /* Within a cluster, the original's retention would delete the objects. */

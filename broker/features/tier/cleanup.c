@@ -46,8 +46,7 @@ static void report_done(struct cleanup *c)
 {
     Kc__TierCleanupRecord done = KC__TIER_CLEANUP_RECORD__INIT;
     Kc__Record record = KC__RECORD__INIT;
-    done.has_topic_id = 1;
-    done.topic_id = kc_uuid_field(&c->topic_id);
+    KC_SET(&done, topic_id, kc_uuid_field(&c->topic_id));
     record.kind_case = KC__RECORD__KIND_TIER_CLEANUP;
     record.tier_cleanup = &done;
     node_task_update(&c->task, NODE_UPDATE_TIER, &record.base, NULL, NULL);

@@ -32,14 +32,14 @@ static Kvorum__StatusTier *make_tier(struct kb_arena *arena, const struct meta_p
     if (w == NULL)
         return NULL;
     kvorum__status_tier__init(w);
-    API_SET(w, local_start, node_partition_local_start(local));
-    API_SET(w, remote_bytes, tier != NULL ? tier->size_bytes : 0);
+    KC_SET(w, local_start, node_partition_local_start(local));
+    KC_SET(w, remote_bytes, tier != NULL ? tier->size_bytes : 0);
     if (tier != NULL)
-        API_SET(w, remote_end, tier->end_offset);
+        KC_SET(w, remote_end, tier->end_offset);
     if (node_tier_progress(local, &progress)) {
-        API_SET(w, pending_bytes, progress.pending_bytes);
-        API_SET(w, lag_bytes, progress.lag_bytes);
-        API_SET(w, lag_ms, progress.lag_ms);
+        KC_SET(w, pending_bytes, progress.pending_bytes);
+        KC_SET(w, lag_bytes, progress.lag_bytes);
+        KC_SET(w, lag_ms, progress.lag_ms);
         w->error = progress.error != NULL ? kb_arena_printf(arena, "%s", progress.error) : NULL;
     }
     return w;
@@ -79,8 +79,8 @@ static void fill_topic(struct node *n, const struct meta_topic *topic, Kvorum__S
     if (!meta_topic_is_tiered(topic))
         return;
     add_topic(n, topic, &sum);
-    API_SET(ret, remote_bytes, sum.remote_bytes);
-    API_SET(ret, upload_lag_bytes, sum.lag_bytes);
+    KC_SET(ret, remote_bytes, sum.remote_bytes);
+    KC_SET(ret, upload_lag_bytes, sum.lag_bytes);
 }
 
 static void fill_requests(const struct kb_bucket_stats *stats, struct kb_arena *arena,
@@ -94,12 +94,12 @@ static void fill_requests(const struct kb_bucket_stats *stats, struct kb_arena *
     for (enum kb_bucket_op op = 0; op < KB_BUCKET_OP_MAX_; op++) {
         kvorum__status_bucket__requests__init(&all[op]);
         all[op].operation = kc_str(kb_bucket_op_name(op));
-        API_SET(&all[op], count, stats->calls[op]);
-        API_SET(&all[op], failures, stats->failures[op]);
+        KC_SET(&all[op], count, stats->calls[op]);
+        KC_SET(&all[op], failures, stats->failures[op]);
         w->requests[w->n_requests++] = &all[op];
     }
-    API_SET(w, put_bytes, stats->put_bytes);
-    API_SET(w, got_bytes, stats->got_bytes);
+    KC_SET(w, put_bytes, stats->put_bytes);
+    KC_SET(w, got_bytes, stats->got_bytes);
 }
 
 static Kvorum__StatusBucket *make_bucket(struct node *n, struct kb_arena *arena)
@@ -111,20 +111,20 @@ static Kvorum__StatusBucket *make_bucket(struct node *n, struct kb_arena *arena)
         return NULL;
     kvorum__status_bucket__init(w);
     w->name = kc_str(kb_bucket_name(n->env));
-    API_SET(w, tiering, n->config.tier.enabled);
+    KC_SET(w, tiering, n->config.tier.enabled);
     for (size_t i = 0; i < meta_image_topics_count(n->image); i++)
         add_topic(n, meta_image_topic_at(n->image, i), &sum);
-    API_SET(w, partitions, sum.partitions);
-    API_SET(w, remote_bytes, sum.remote_bytes);
-    API_SET(w, lag_bytes, sum.lag_bytes);
-    API_SET(w, lag_ms, sum.lag_ms);
+    KC_SET(w, partitions, sum.partitions);
+    KC_SET(w, remote_bytes, sum.remote_bytes);
+    KC_SET(w, lag_bytes, sum.lag_bytes);
+    KC_SET(w, lag_ms, sum.lag_ms);
     w->lag_topic = sum.latest != NULL ? sum.latest->topic->name : NULL;
-    API_SET(w, uploaded_bytes, stats.uploaded_bytes);
-    API_SET(w, tier_errors, stats.errors);
-    API_SET(w, fetched_bytes, n->counters.remote_fetch_bytes);
-    API_SET(w, fetch_errors, n->counters.remote_read_errors);
-    API_SET(w, corrupt_downloads, n->counters.corrupt_downloads);
-    API_SET(w, backup_interval_ms, n->config.backup.interval_ms);
+    KC_SET(w, uploaded_bytes, stats.uploaded_bytes);
+    KC_SET(w, tier_errors, stats.errors);
+    KC_SET(w, fetched_bytes, n->counters.remote_fetch_bytes);
+    KC_SET(w, fetch_errors, n->counters.remote_read_errors);
+    KC_SET(w, corrupt_downloads, n->counters.corrupt_downloads);
+    KC_SET(w, backup_interval_ms, n->config.backup.interval_ms);
     fill_requests(kb_bucket_stats(n->env), arena, w);
     w->last_error = kc_str(node_folder_mismatch(n));
     /* The server checks the bucket, and sets this notice while it fails. */
@@ -160,8 +160,8 @@ static Kvorum__CorruptRange *new_range(struct node_request *rq, int64_t from, in
     if (item == NULL)
         return NULL;
     kvorum__corrupt_range__init(item);
-    API_SET(item, from_offset, from);
-    API_SET(item, to_offset, to);
+    KC_SET(item, from_offset, from);
+    KC_SET(item, to_offset, to);
     return item;
 }
 

@@ -192,10 +192,9 @@ static void on_stored(void *arg, const struct kb_bucket_result *result)
         yield_to_owner(&f->task);
         return;
     }
-    r.has_folder = r.has_generation = r.has_token = true;
-    r.folder = f->id;
-    r.generation = f->next.generation;
-    r.token = f->next.token;
+    KC_SET(&r, folder, f->id);
+    KC_SET(&r, generation, f->next.generation);
+    KC_SET(&r, token, f->next.token);
     record.kind_case = KC__RECORD__KIND_FOLDER;
     record.folder = &r;
     node_task_update(&f->task, NODE_UPDATE_TIER, &record.base, on_committed, f);

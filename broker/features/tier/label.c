@@ -17,13 +17,11 @@ static void add_configs(struct node *n, const struct meta_topic *from, struct kb
         t->configs[i]->value = from->configs.entries[i].value;
     }
     node_topic_log_config(n, &from->id, &config);
-    t->has_cleanup_delete = t->has_cleanup_compact = true;
-    t->has_retention_ms = t->has_retention_bytes = true;
-    t->cleanup_delete = config.cleanup_delete;
-    t->cleanup_compact = config.cleanup_compact;
-    t->retention_ms = config.retention_ms -
-                      (config.retention_ms > 0 ? config.delivery_delay_ms : 0);
-    t->retention_bytes = config.retention_bytes;
+    KC_SET(t, cleanup_delete, config.cleanup_delete);
+    KC_SET(t, cleanup_compact, config.cleanup_compact);
+    KC_SET(t, retention_ms,
+           config.retention_ms - (config.retention_ms > 0 ? config.delivery_delay_ms : 0));
+    KC_SET(t, retention_bytes, config.retention_bytes);
 }
 
 Kvorum__BackupTopic node_describe_topic(struct node *n, const struct meta_topic *from,
@@ -31,8 +29,8 @@ Kvorum__BackupTopic node_describe_topic(struct node *n, const struct meta_topic 
 {
     Kvorum__BackupTopic t = KVORUM__BACKUP_TOPIC__INIT;
     t.name = kc_str(from->name);
-    t.has_topic_id = t.has_replication_factor = true;
-    t.topic_id = kc_uuid_field(&from->id);
+    t.has_replication_factor = true;
+    KC_SET(&t, topic_id, kc_uuid_field(&from->id));
     for (size_t i = 0; i < from->partitions_count; i++) {
         int32_t factor = (int32_t)meta_replication_factor(from->partitions[i]);
         t.replication_factor = factor > t.replication_factor ? factor : t.replication_factor;
@@ -46,8 +44,7 @@ void node_tier_label(struct node *n, const struct meta_topic *from, struct kb_bu
     struct kb_arena arena;
     kb_arena_init(&arena, SIZE_MAX / 2);
     Kvorum__BackupTopic t = node_describe_topic(n, from, &arena);
-    t.has_partition_count = true;
-    t.partition_count = (uint32_t)from->partitions_count;
+    KC_SET(&t, partition_count, (uint32_t)from->partitions_count);
     (void)kc_pack(ret, &t.base);
     kb_arena_release(&arena);
 }

@@ -157,8 +157,7 @@ void tier_task_propose(struct tier_task *t, const struct meta_tier *record,
     next.epoch_starts = starts;
     next.sequence = t->proposed_sequence = meta_tier_state(tier_task_metadata(t))->sequence + 1;
     meta_tier_record_fill(&r, &t->topic_id, t->index, &next);
-    r.has_leader_epoch = 1;
-    r.leader_epoch = t->leader_epoch;
+    KC_SET(&r, leader_epoch, t->leader_epoch);
     r.has_appended_from = appended_from >= 0;
     r.appended_from = appended_from;
     body.kind_case = KC__RECORD__KIND_TIER;

@@ -132,10 +132,9 @@ static void send_request(struct request *r)
     for (const struct handover *h = r->first; h != NULL; h = h->next) {
         Kvorum__HandoverRequest__Item *w = &items[request.n_items];
         kvorum__handover_request__item__init(w);
-        w->has_topic_id = w->has_partition = w->has_leader_epoch = true;
-        w->topic_id = kc_uuid_field(&h->key.topic_id);
-        w->partition = h->key.partition;
-        w->leader_epoch = h->key.leader_epoch;
+        KC_SET(w, topic_id, kc_uuid_field(&h->key.topic_id));
+        KC_SET(w, partition, h->key.partition);
+        KC_SET(w, leader_epoch, h->key.leader_epoch);
         request.items[request.n_items++] = w;
     }
     request.has_must_succeed = request.must_succeed = r->must_succeed;

@@ -49,9 +49,9 @@ static void send_request(struct node *n, struct round *r, struct meta_survey_key
     request.items = kb_new_array(Kvorum__LogInfoRequest__Item *, count);
     for (size_t i = 0; i < count; i++) {
         kvorum__log_info_request__item__init(&items[i]);
-        items[i].has_topic_id = items[i].has_partition = true;
-        items[i].topic_id = (ProtobufCBinaryData){sizeof(keys[i].topic_id), keys[i].topic_id.bytes};
-        items[i].partition = keys[i].partition;
+        KC_SET(&items[i], topic_id,
+               (ProtobufCBinaryData){sizeof(keys[i].topic_id), keys[i].topic_id.bytes});
+        KC_SET(&items[i], partition, keys[i].partition);
         request.items[request.n_items++] = &items[i];
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_LOG_INFO_REQUEST;

@@ -1,5 +1,7 @@
 #include "broker/node/controller/update.h"
 
+#include <stdckdint.h>
+
 #include "broker/node/base/defaults.h"
 #include "broker/node/base/feature.h"
 #include "broker/node/base/image.h"
@@ -83,17 +85,15 @@ static void call(struct node_update *u, enum node_update_kind kind, const struct
     bool mirror = kind == NODE_UPDATE_MIRROR;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__UpdateRequest q = KVORUM__UPDATE_REQUEST__INIT;
-    q.has_node_id = q.has_broker_epoch = q.has_body = 1;
-    q.node_id = n->config.node_id;
-    q.broker_epoch = n->broker_epoch;
-    q.body = (ProtobufCBinaryData){.len = body->size, .data = body->data};
+    KC_SET(&q, node_id, n->config.node_id);
+    KC_SET(&q, broker_epoch, n->broker_epoch);
+    KC_SET(&q, body, (ProtobufCBinaryData){.len = body->size, .data = body->data});
     if (mirror) {
         m.body_case = KVORUM__PEER_MESSAGE__BODY_MIRROR_UPDATE_REQUEST;
         m.mirror_update_request = &q;
     } else {
-        q.has_kind = q.has_term = 1;
-        q.kind = kind;
-        q.term = node_quorum_term(n);
+        KC_SET(&q, kind, kind);
+        KC_SET(&q, term, node_quorum_term(n));
         m.body_case = KVORUM__PEER_MESSAGE__BODY_UPDATE_REQUEST;
         m.update_request = &q;
     }
@@ -137,9 +137,8 @@ static void respond(void *arg, int result, uint64_t index)
     struct service *s = arg;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__UpdateResponse response = KVORUM__UPDATE_RESPONSE__INIT;
-    response.has_error = response.has_index = 1;
-    response.error = result < 0 ? KW_NOT_CONTROLLER : s->error;
-    response.index = index;
+    KC_SET(&response, error, result < 0 ? KW_NOT_CONTROLLER : s->error);
+    KC_SET(&response, index, index);
     response.has_body = result == 0;
     response.body = (ProtobufCBinaryData){.len = s->response.size, .data = s->response.data};
     if (s->mirror) {
@@ -158,7 +157,7 @@ static struct meta_trash_period trash_period(struct node *n)
 {
     struct meta_trash_period p = {.deleted_ms = node_latest_ms(n)};
     uint64_t ms = node_trash_retention_ms(n);
-    if (__builtin_add_overflow(p.deleted_ms, ms, &p.expires_ms))
+    if (ckd_add(&p.expires_ms, p.deleted_ms, ms))
         p.expires_ms = INT64_MAX;
     return p;
 }

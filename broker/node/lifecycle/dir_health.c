@@ -342,12 +342,10 @@ static uint64_t previous_epoch(const struct node_dir *d)
 
 void node_dirs_describe(struct node *n, struct kb_arena *arena, Kvorum__RegisterRequest *q)
 {
-    q->has_directory_id = q->has_previous_broker_epoch = q->has_clean = true;
-    q->has_creations_synced_index = true;
-    q->directory_id = kc_uuid_field(&n->directory_id);
-    q->previous_broker_epoch = previous_epoch(&n->dirs[0]);
-    q->clean = n->dirs[0].clean_start;
-    q->creations_synced_index = n->dirs[0].creations_index;
+    KC_SET(q, directory_id, kc_uuid_field(&n->directory_id));
+    KC_SET(q, previous_broker_epoch, previous_epoch(&n->dirs[0]));
+    KC_SET(q, clean, n->dirs[0].clean_start);
+    KC_SET(q, creations_synced_index, n->dirs[0].creations_index);
     q->directories = kb_arena_new_array(arena, Kvorum__PeerDirectory *, n->dirs_count);
     for (struct node_dir *d = n->dirs; d < n->dirs + n->dirs_count; d++) {
         if (!d->holds_replicas)
@@ -371,18 +369,15 @@ void node_dirs_describe(struct node *n, struct kb_arena *arena, Kvorum__Register
 static void describe_health(struct node_dir *d, Kvorum__PeerDirectoryHealth *w)
 {
     kvorum__peer_directory_health__init(w);
-    w->has_id = true;
-    w->id = kc_uuid_field(&d->id);
+    KC_SET(w, id, kc_uuid_field(&d->id));
     w->has_failed = w->failed = d->state == NODE_DIR_FAILED;
     if (w->failed)
         return;
-    w->has_stall_ms = w->has_full = true;
-    w->stall_ms = stall_ms(d);
-    w->full = d->full;
+    KC_SET(w, stall_ms, stall_ms(d));
+    KC_SET(w, full, d->full);
     if (d->state == NODE_DIR_ONLINE) {
-        w->has_free_bytes = w->has_total_bytes = true;
-        w->free_bytes = log_dir_volume(d->store)->free_bytes;
-        w->total_bytes = log_dir_volume(d->store)->total_bytes;
+        KC_SET(w, free_bytes, log_dir_volume(d->store)->free_bytes);
+        KC_SET(w, total_bytes, log_dir_volume(d->store)->total_bytes);
     }
     struct meta_disk_sample sample = node_disk_speed_sample(d, &d->health->speed, w->stall_ms);
     w->has_append_wait_us = w->has_durable_bytes = sample.wait_us != 0;
@@ -392,9 +387,9 @@ static void describe_health(struct node_dir *d, Kvorum__PeerDirectoryHealth *w)
 
 void node_dirs_describe_health(struct node *n, struct kb_arena *arena, Kvorum__HeartbeatRequest *q)
 {
-    q->has_disk_stall_ms = q->has_disk_full = true;
+    q->has_disk_full = true;
     /* A broker that cannot store metadata learns of no ISR change, in any directory. */
-    q->disk_stall_ms = node_metadata_stall_ms(n);
+    KC_SET(q, disk_stall_ms, node_metadata_stall_ms(n));
     if (n->dirs_count == 1) {
         Kvorum__PeerDirectoryHealth only;
         describe_health(&n->dirs[0], &only);

@@ -83,8 +83,7 @@ static Kvorum__PeerEndpoint *endpoint_new(struct kb_arena *a, const struct node_
     kvorum__peer_endpoint__init(e);
     e->listener = l->name;
     e->host = l->advertised_host;
-    e->has_port = 1;
-    e->port = l->advertised_port;
+    KC_SET(e, port, l->advertised_port);
     e->has_security_protocol = l->protocol != NODE_PLAINTEXT;
     e->security_protocol = l->protocol;
     return e;
@@ -190,11 +189,9 @@ static void send_registration(struct node *n)
     kb_arena_init(&arena, 64U << 20);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_REGISTER_REQUEST;
     m.register_request = &q;
-    q.has_node_id = 1;
-    q.node_id = n->config.node_id;
+    KC_SET(&q, node_id, n->config.node_id);
     q.cluster_id = n->cluster_id;
-    q.has_incarnation = 1;
-    q.incarnation = n->incarnation;
+    KC_SET(&q, incarnation, n->incarnation);
     q.boot_id = n->config.boot_id;
     q.rack = n->config.rack;
     q.has_controller_only = q.controller_only = n->config.controller_only;
@@ -414,19 +411,14 @@ static void beat(struct node *n)
         return;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HEARTBEAT_REQUEST;
     m.heartbeat_request = &q;
-    q.has_node_id = 1;
-    q.node_id = n->config.node_id;
-    q.has_incarnation = 1;
-    q.incarnation = n->incarnation;
-    q.has_broker_epoch = 1;
-    q.broker_epoch = n->broker_epoch;
-    q.has_applied_index = 1;
-    q.applied_index = node_quorum_applied(n);
-    q.has_want_unfence = 1;
-    q.want_unfence = node_dir_epochs_durable(n) && !y->want_stop && y->exit_ms == 0 &&
-                     n->state != NODE_STOPPING;
-    q.has_want_stop = 1;
-    q.want_stop = y->want_stop;
+    KC_SET(&q, node_id, n->config.node_id);
+    KC_SET(&q, incarnation, n->incarnation);
+    KC_SET(&q, broker_epoch, n->broker_epoch);
+    KC_SET(&q, applied_index, node_quorum_applied(n));
+    KC_SET(&q, want_unfence,
+           node_dir_epochs_durable(n) && !y->want_stop && y->exit_ms == 0 &&
+               n->state != NODE_STOPPING);
+    KC_SET(&q, want_stop, y->want_stop);
     q.has_stopped = q.stopped = y->leaving_ms != 0;
     q.has_keeps_groups = q.keeps_groups = now_ms < y->keep_groups_until_ms;
     kb_arena_init(&arena, 1U << 20);
@@ -559,10 +551,8 @@ void node_lifecycle_producer_ids(struct node *n, node_answer_fn *fn, void *arg)
     Kvorum__ProducerIdsRequest q = KVORUM__PRODUCER_IDS_REQUEST__INIT;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_PRODUCER_IDS_REQUEST;
     m.producer_ids_request = &q;
-    q.has_node_id = 1;
-    q.node_id = n->config.node_id;
-    q.has_broker_epoch = 1;
-    q.broker_epoch = n->broker_epoch;
+    KC_SET(&q, node_id, n->config.node_id);
+    KC_SET(&q, broker_epoch, n->broker_epoch);
     (void)node_call_send(
         n, (struct node_call){
                .node_id = node_quorum_leader_id(n), .request = &m, .done = fn, .arg = arg});

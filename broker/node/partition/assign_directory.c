@@ -42,10 +42,10 @@ void node_assign_directory(struct node_dir *d, const struct meta_partition *m)
     }
     if ((w->count == 0 && !node_task_is_idle(&w->task)) || w->count == BATCH_MAX)
         return;
-    q.has_topic_id = q.has_partition = q.has_directory_id = q.has_partition_epoch = true;
-    q.partition = m->index;
-    q.directory_id = kc_uuid_field(&d->id);
-    q.partition_epoch = m->partition_epoch;
+    q.has_topic_id = true;
+    KC_SET(&q, partition, m->index);
+    KC_SET(&q, directory_id, kc_uuid_field(&d->id));
+    KC_SET(&q, partition_epoch, m->partition_epoch);
     kb_array_reserve(w->items, w->count, w->capacity);
     w->items[w->count++] = (struct wish){q, m->topic->id};
     if (w->count == 1)

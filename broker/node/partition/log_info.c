@@ -58,16 +58,14 @@ static Kvorum__LogInfoResponse__Item *describe(struct node_partition *p, struct 
     if (w == NULL)
         return NULL;
     kvorum__log_info_response__item__init(w);
-    w->has_topic_id = w->has_partition = w->has_leader_epoch = true;
-    w->has_log_start = w->has_log_end = w->has_high_watermark = true;
-    w->topic_id = (ProtobufCBinaryData){sizeof(p->topic_id), p->topic_id.bytes};
-    w->partition = p->index;
-    w->leader_epoch = rep_leader_epoch(p->rep);
-    w->log_end = rep_usable_end(p->rep);
-    w->log_start = log_start_offset(p->log) < w->log_end ? log_start_offset(p->log) : w->log_end;
-    w->high_watermark = rep_hw(p->rep);
-    w->has_corrupt_offsets = true;
-    w->corrupt_offsets = count_corrupt_offsets(p->log, w->log_end);
+    KC_SET(w, topic_id, (ProtobufCBinaryData){sizeof(p->topic_id), p->topic_id.bytes});
+    KC_SET(w, partition, p->index);
+    KC_SET(w, leader_epoch, rep_leader_epoch(p->rep));
+    KC_SET(w, log_end, rep_usable_end(p->rep));
+    KC_SET(w, log_start,
+           log_start_offset(p->log) < w->log_end ? log_start_offset(p->log) : w->log_end);
+    KC_SET(w, high_watermark, rep_hw(p->rep));
+    KC_SET(w, corrupt_offsets, count_corrupt_offsets(p->log, w->log_end));
     w->has_corrupt_end = w->corrupt_end = rep_log_state(p->rep) == REP_LOG_DAMAGED;
     fill_epochs(p->log, arena, w);
     return arena->failed ? NULL : w;
@@ -80,8 +78,7 @@ void node_log_info_serve(struct node *n, const struct node_message *msg)
     Kvorum__LogInfoResponse response = KVORUM__LOG_INFO_RESPONSE__INIT;
     struct kb_arena arena;
     kb_arena_init(&arena, ARENA_BYTES);
-    response.has_broker_epoch = true;
-    response.broker_epoch = n->broker_epoch;
+    KC_SET(&response, broker_epoch, n->broker_epoch);
     response.items = kb_arena_calloc(&arena, request->n_items, sizeof(void *));
     for (size_t i = 0; !arena.failed && i < request->n_items; i++) {
         const Kvorum__LogInfoRequest__Item *q = request->items[i];

@@ -1,4 +1,6 @@
 /* Translates the committed image into what a partition's log and replica need. */
+#include <stdckdint.h>
+
 #include "coordinator/metadata/copy.h"
 #include "broker/node/base/defaults.h"
 #include "coordinator/metadata/remote.h"
@@ -94,7 +96,7 @@ void node_partition_log_config(struct node_partition *p, struct log_config *ret)
 
 static int64_t widen(int64_t limit_ms, int64_t by_ms)
 {
-    return by_ms > 0 && __builtin_add_overflow(limit_ms, by_ms, &limit_ms) ? INT64_MAX : limit_ms;
+    return by_ms > 0 && ckd_add(&limit_ms, limit_ms, by_ms) ? INT64_MAX : limit_ms;
 }
 
 void node_partition_batch_rules(struct node_partition *p, struct kw_batch_rules *ret)

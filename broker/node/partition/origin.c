@@ -31,8 +31,7 @@ void node_origin_report(const struct node_partition *p, Kvorum__PeerLogReport *r
     const struct log_origin *o = &p->origin.file;
     if (kb_uuid_is_zero(&o->directory_id) || p->node->broker_epoch != 0)
         return;
-    r->has_origin = true;
-    r->origin = kc_uuid_field(&o->directory_id);
+    KC_SET(r, origin, kc_uuid_field(&o->directory_id));
     r->has_origin_epoch = p->state == NODE_PARTITION_OPEN &&
                           log_end_offset(p->log) == o->end_offset &&
                           log_size_bytes(p->log) >= (uint64_t)o->size_bytes;

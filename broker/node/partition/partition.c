@@ -433,9 +433,9 @@ static Kvorum__PeerLogReport *report_of(struct node_partition *p, const struct n
     Kvorum__PeerLogReport *r = kb_arena_new(arena, Kvorum__PeerLogReport);
     KB_ASSERT(r != NULL);
     kvorum__peer_log_report__init(r);
-    r->has_topic_id = r->has_partition = r->has_state = r->has_last_epoch = r->has_durable_end = 1;
-    r->topic_id = kc_uuid_field(&p->topic_id);
-    r->partition = p->index;
+    r->has_state = r->has_last_epoch = r->has_durable_end = 1;
+    KC_SET(r, topic_id, kc_uuid_field(&p->topic_id));
+    KC_SET(r, partition, p->index);
     if (p->log != NULL && (p->state == NODE_PARTITION_OPEN || p->move != NULL)) {
         r->state = (uint32_t)log_state_of(rep_log_state(p->rep));
         r->last_epoch = log_last_epoch(p->log);

@@ -36,8 +36,7 @@ static void on_probe_open(struct kb_conn *conn, void *user)
         return;
     node_hello_fill(c->link->node, NODE_CONTROL, &h);
     h.body.incarnation = c->link->node->process_id;
-    h.body.has_to_node_id = 1;
-    h.body.to_node_id = NODE_HELLO_PROBE;
+    KC_SET(&h.body, to_node_id, NODE_HELLO_PROBE);
     node_frame_write(&chain, &h.message, NULL);
     kb_conn_send(conn, &chain);
 }

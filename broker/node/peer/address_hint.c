@@ -111,8 +111,7 @@ void node_hints_respond(struct node *n, const Kvorum__Ping *request, struct node
             continue;
         Kvorum__AddressHint *hint = &memory->items[ping->n_hints];
         kvorum__address_hint__init(hint);
-        hint->has_node_id = 1;
-        hint->node_id = p->id;
+        KC_SET(hint, node_id, p->id);
         hint->address = address;
         hint->proven_host = p->hint.host_proven ? p->host : NULL;
         ping->hints[ping->n_hints++] = hint;

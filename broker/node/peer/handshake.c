@@ -15,8 +15,7 @@ void node_link_send_hello(struct node_link *l, const char *refusal)
 {
     struct node_hello h;
     node_hello_fill(l->node, l->purpose, &h);
-    h.body.has_link_number = 1;
-    h.body.link_number = l->number;
+    KC_SET(&h.body, link_number, l->number);
     h.body.has_to_node_id = l->dialled;
     h.body.to_node_id = l->peer_id;
     h.body.refusal = kc_str(refusal);

@@ -29,9 +29,8 @@ size_t node_wire_features_fill(const struct node_config *c, struct node_wire_fea
             continue; /* implied */
         kvorum__peer_feature__init(f);
         f->name = kc_str(meta_feature_table[i].name);
-        f->has_level_min = f->has_level_max = 1;
-        f->level_min = own.range[i].min;
-        f->level_max = own.range[i].max;
+        KC_SET(f, level_min, own.range[i].min);
+        KC_SET(f, level_max, own.range[i].max);
         ret->list[count++] = f;
     }
     return count;
@@ -57,10 +56,9 @@ struct meta_supported node_hello_supported(const Kvorum__PeerHello *h)
 static Kvorum__PeerVoter *voter_fill(Kvorum__PeerVoter *v, int32_t id, char *host, uint16_t port)
 {
     kvorum__peer_voter__init(v);
-    v->has_node_id = v->has_port = 1;
-    v->node_id = id;
+    KC_SET(v, node_id, id);
     v->host = host;
-    v->port = port;
+    KC_SET(v, port, port);
     return v;
 }
 
@@ -100,26 +98,19 @@ void node_hello_fill(struct node *n, enum node_purpose purpose, struct node_hell
     kvorum__peer_hello__init(&ret->body);
     ret->message.body_case = KVORUM__PEER_MESSAGE__BODY_HELLO;
     ret->message.hello = &ret->body;
-    ret->body.has_protocol = 1;
-    ret->body.protocol = PEER_PROTOCOL;
+    KC_SET(&ret->body, protocol, PEER_PROTOCOL);
     ret->body.cluster_id = n->cluster_id;
     ret->body.founding_id = n->network->handler->quorum(n).founding_id;
     ret->body.has_founding_id = ret->body.founding_id != 0;
-    ret->body.has_node_id = 1;
-    ret->body.node_id = n->config.node_id;
+    KC_SET(&ret->body, node_id, n->config.node_id);
     ret->body.has_directory_id = 1;
     ret->body.directory_id.data = n->directory_id.bytes;
     ret->body.directory_id.len = sizeof(n->directory_id.bytes);
-    ret->body.has_incarnation = 1;
-    ret->body.incarnation = n->incarnation;
-    ret->body.has_broker_epoch = 1;
-    ret->body.broker_epoch = n->broker_epoch;
-    ret->body.has_purpose = 1;
-    ret->body.purpose = (uint32_t)purpose;
-    ret->body.has_voter = 1;
-    ret->body.voter = !n->config.observer;
-    ret->body.has_founded = 1;
-    ret->body.founded = n->network->handler->quorum(n).founded;
+    KC_SET(&ret->body, incarnation, n->incarnation);
+    KC_SET(&ret->body, broker_epoch, n->broker_epoch);
+    KC_SET(&ret->body, purpose, (uint32_t)purpose);
+    KC_SET(&ret->body, voter, !n->config.observer);
+    KC_SET(&ret->body, founded, n->network->handler->quorum(n).founded);
     ret->body.configured_cluster_id = n->config.cluster_id;
     if (n->config.console_url[0] != '\0')
         ret->body.console_url = n->config.console_url;

@@ -52,8 +52,7 @@ static void send_login(struct node_link *l, Kvorum__PeerLogin *body)
 static void send_token(struct node_link *l, const struct kb_buf *token)
 {
     Kvorum__PeerLogin body = KVORUM__PEER_LOGIN__INIT;
-    body.has_token = 1;
-    body.token = (ProtobufCBinaryData){.len = token->size, .data = token->data};
+    KC_SET(&body, token, (ProtobufCBinaryData){.len = token->size, .data = token->data});
     send_login(l, &body);
 }
 
@@ -112,9 +111,8 @@ struct node_peer_login *node_peer_login_request(struct node_link *l, enum node_r
                                        .nonce = (const char *)x->nonce.data,
                                        .find_credential = find_credential,
                                        .arg = x};
-    body.has_realm = body.has_mechanism = 1;
-    body.realm = realm;
-    body.mechanism = x->exchange.mechanism;
+    KC_SET(&body, realm, realm);
+    KC_SET(&body, mechanism, x->exchange.mechanism);
     send_login(l, &body);
     return x;
 }
@@ -133,7 +131,7 @@ static void refuse(struct node_peer_login *x)
                     x->link->peer_id, KB_QUOTE(x->exchange.user), KB_QUOTE(x->link->remote_host),
                     x->realm->listener, x->unknown_user != NULL ? x->unknown_user : x->exchange.why,
                     (unsigned long long)suppressed);
-    body.has_failed = body.failed = 1;
+    KC_SET(&body, failed, true);
     send_login(x->link, &body);
 }
 

@@ -53,9 +53,8 @@ static void respond(struct node *n, struct node_peer *p, const Kvorum__Opinion *
     node_own_opinion(n, &own);
     response.asker = request->asker;
     response.asked_ms = request->asked_ms;
-    response.has_wall_ms = response.has_jumped_ms = 1;
-    response.wall_ms = own.wall_ms;
-    response.jumped_ms = own.jumped_ms;
+    KC_SET(&response, wall_ms, own.wall_ms);
+    KC_SET(&response, jumped_ms, own.jumped_ms);
     response.settings = own.defaults.values;
     response.n_settings = own.has_defaults ? META_DELETION_KEYS : 0;
     send_opinion(p, &response);

@@ -36,11 +36,9 @@ static void send_ping(struct node_link *l, uint64_t sequence, const Kvorum__Ping
     body.has_answer = body.answer = received != NULL;
     body.has_sequence = sequence != 0;
     body.sequence = sequence;
-    body.has_leader_id = 1;
-    body.leader_id = l->node->network->handler->quorum(l->node).leader_id;
+    KC_SET(&body, leader_id, l->node->network->handler->quorum(l->node).leader_id);
     add_leader_address(l->node, &body);
-    body.has_commit_index = 1;
-    body.commit_index = meta_image_last_index(l->node->image);
+    KC_SET(&body, commit_index, meta_image_last_index(l->node->image));
     node_link_send(l, &m, NULL);
 }
 
@@ -55,7 +53,7 @@ void node_link_report_receiving(struct node_link *l)
     Kvorum__Ping body = KVORUM__PING__INIT;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_PING;
     m.ping = &body;
-    body.has_receiving = body.receiving = true;
+    KC_SET(&body, receiving, true);
     node_link_send(l, &m, NULL);
 }
 

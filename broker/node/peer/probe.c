@@ -24,8 +24,7 @@ static void on_open(struct kb_conn *conn, void *user)
     struct kb_chain chain = {0};
     node_hello_fill(p->node, NODE_CONTROL, &h);
     h.body.incarnation = p->node->process_id;
-    h.body.has_to_node_id = 1;
-    h.body.to_node_id = NODE_HELLO_PROBE;
+    KC_SET(&h.body, to_node_id, NODE_HELLO_PROBE);
     node_frame_write(&chain, &h.message, NULL);
     kb_conn_send(conn, &chain);
 }

@@ -183,8 +183,7 @@ static bool send_to_peer(struct node *n, const struct node_message_type *type,
         l->owed_since_ms = node_now(n);
     (void)kb_map_put(&l->calls, id, l);
     n->network->data_calls += l->purpose == NODE_DATA;
-    call->request->has_request_id = true;
-    call->request->request_id = id;
+    KC_SET(call->request, request_id, id);
     if (call->payload != NULL)
         kb_chain_add_block(&payload, call->payload, 0, call->payload->size);
     node_link_send(l, call->request, &payload);
@@ -283,8 +282,7 @@ void node_message_dispatch(struct node *n, const struct node_message *msg)
 void node_link_answer(struct node_link *l, uint64_t request_id, Kvorum__PeerMessage *m,
                       struct kb_chain *payload)
 {
-    m->has_response_to = 1;
-    m->response_to = request_id;
+    KC_SET(m, response_to, request_id);
     node_link_send(l, m, payload);
 }
 

@@ -42,9 +42,8 @@ static void on_open(struct kb_conn *conn, void *user)
     t->result.accepted = true;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_HELLO;
     m.hello = &h;
-    h.has_node_id = h.has_to_node_id = 1;
-    h.node_id = t->survey->config->node_id;
-    h.to_node_id = NODE_HELLO_PROBE;
+    KC_SET(&h, node_id, t->survey->config->node_id);
+    KC_SET(&h, to_node_id, NODE_HELLO_PROBE);
     node_frame_write(&chain, &m, NULL);
     kb_conn_send(conn, &chain);
 }

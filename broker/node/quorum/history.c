@@ -57,9 +57,8 @@ void node_history_describe(struct node *n, Kvorum__PeerHello *h)
     raft_core_status(q->core, &status);
     h->has_leader_id = has_leader(q);
     h->leader_id = q->leader.id;
-    h->has_last_index = h->has_last_term = 1;
-    h->last_index = status.last_index;
-    h->last_term = raft_core_term_at(q->core, status.last_index);
+    KC_SET(h, last_index, status.last_index);
+    KC_SET(h, last_term, raft_core_term_at(q->core, status.last_index));
     h->has_barred = h->barred = status.barred;
     /* Below that level, an only voter may have sent entries that it had not synced. */
     h->has_last_crc = meta_kvorum_stored(n->image) >= META_STORED_V10 ||

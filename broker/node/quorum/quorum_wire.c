@@ -1,12 +1,6 @@
 /* Raft messages on the wire. */
 #include "broker/node/quorum/private.h"
 
-#define PUT(field, value)                                                                          \
-    do {                                                                                           \
-        w.has_##field = 1;                                                                         \
-        w.field = (value);                                                                         \
-    } while (0)
-
 void quorum_send_message(struct node_quorum *q, const struct raft_message *m,
                          struct kb_chain *payload)
 {
@@ -19,29 +13,29 @@ void quorum_send_message(struct node_quorum *q, const struct raft_message *m,
             kb_chain_release(payload);
         return;
     }
-    PUT(kind, (uint32_t)m->kind);
-    PUT(term, m->term);
-    PUT(last_index, m->last.index);
-    PUT(last_term, m->last.term);
-    PUT(transfer, m->transfer);
-    PUT(granted, m->granted);
-    PUT(round, m->round);
-    PUT(prev_index, m->prev.index);
-    PUT(prev_term, m->prev.term);
-    PUT(commit_index, m->commit_index);
-    PUT(clear_index, m->clear_index);
-    PUT(floor_index, m->floor_index);
-    PUT(rejected, m->rejected);
-    PUT(match_index, m->match_index);
-    PUT(end_index, m->end_index);
-    PUT(durable_index, m->durable_index);
-    PUT(hint_index, m->hint.index);
-    PUT(hint_term, m->hint.term);
-    PUT(barred, m->barred);
-    PUT(snapshot_index, m->snapshot.index);
-    PUT(snapshot_term, m->snapshot.term);
-    PUT(position, m->position);
-    PUT(done, m->done);
+    KC_SET(&w, kind, (uint32_t)m->kind);
+    KC_SET(&w, term, m->term);
+    KC_SET(&w, last_index, m->last.index);
+    KC_SET(&w, last_term, m->last.term);
+    KC_SET(&w, transfer, m->transfer);
+    KC_SET(&w, granted, m->granted);
+    KC_SET(&w, round, m->round);
+    KC_SET(&w, prev_index, m->prev.index);
+    KC_SET(&w, prev_term, m->prev.term);
+    KC_SET(&w, commit_index, m->commit_index);
+    KC_SET(&w, clear_index, m->clear_index);
+    KC_SET(&w, floor_index, m->floor_index);
+    KC_SET(&w, rejected, m->rejected);
+    KC_SET(&w, match_index, m->match_index);
+    KC_SET(&w, end_index, m->end_index);
+    KC_SET(&w, durable_index, m->durable_index);
+    KC_SET(&w, hint_index, m->hint.index);
+    KC_SET(&w, hint_term, m->hint.term);
+    KC_SET(&w, barred, m->barred);
+    KC_SET(&w, snapshot_index, m->snapshot.index);
+    KC_SET(&w, snapshot_term, m->snapshot.term);
+    KC_SET(&w, position, m->position);
+    KC_SET(&w, done, m->done);
     frame.body_case = KVORUM__PEER_MESSAGE__BODY_RAFT;
     frame.raft = &w;
     node_link_send(l, &frame, payload);

@@ -15,10 +15,11 @@ static void on_forwarded(void *arg, struct kb_chain *frame, bool rejected, uint6
     Kvorum__ForwardResponse body = KVORUM__FORWARD_RESPONSE__INIT;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_FORWARD_RESPONSE;
     m.forward_response = &body;
-    body.has_error = 1;
-    body.error = frame != NULL ? KW_NONE : rejected ? KW_INVALID_REQUEST : KW_NOT_CONTROLLER;
-    body.has_index = 1;
-    body.index = commit_index;
+    KC_SET(&body, error,
+           frame != NULL ? KW_NONE
+           : rejected    ? KW_INVALID_REQUEST
+                         : KW_NOT_CONTROLLER);
+    KC_SET(&body, index, commit_index);
     node_reply_send(f->node, &f->reply, &m, frame);
     (void)kb_free(f);
 }

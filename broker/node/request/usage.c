@@ -337,12 +337,10 @@ static void describe(const struct node *n, const struct node_account *a, struct 
     ret->software = kc_str(names->software.data);
     ret->has_truncated = ret->truncated = names->user.size == NODE_USAGE_NAME_BYTES_MAX ||
                                           names->client_id.size == NODE_USAGE_NAME_BYTES_MAX;
-    ret->has_connections = ret->has_requests = true;
-    ret->has_produce_bytes = ret->has_fetch_bytes = true;
-    ret->connections = a->connections;
-    ret->requests = total(&a->requests);
-    ret->produce_bytes = total(&a->bytes[NODE_USAGE_PRODUCE]);
-    ret->fetch_bytes = total(&a->bytes[NODE_USAGE_FETCH]);
+    KC_SET(ret, connections, a->connections);
+    KC_SET(ret, requests, total(&a->requests));
+    KC_SET(ret, produce_bytes, total(&a->bytes[NODE_USAGE_PRODUCE]));
+    KC_SET(ret, fetch_bytes, total(&a->bytes[NODE_USAGE_FETCH]));
     describe_topics(n, a, arena, ret);
 }
 
@@ -391,9 +389,8 @@ void node_usage_list(struct node *n, struct kb_arena *arena, Kvorum__ClientsResp
         ret->clients[ret->n_clients++] = w++;
     }
     add_silent(n, arena, ret);
-    ret->has_window_ms = ret->has_full = true;
-    ret->window_ms = node_now(n) - u->window_began_ms;
-    ret->full = total(&u->left_out) > 0;
+    KC_SET(ret, window_ms, node_now(n) - u->window_began_ms);
+    KC_SET(ret, full, total(&u->left_out) > 0);
 }
 
 /* ---- closing ---- */

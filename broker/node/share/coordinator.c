@@ -120,8 +120,7 @@ static bool add_summary(void *arg, const struct share_stored *s)
         return true; /* the share partition has no start offset yet */
     result->offset = share_partition_start(&p);
     result->finished = p.end_offset - result->offset - p.unfinished;
-    result->has_idle_ms = true;
-    result->idle_ms = (int64_t)(node_now(n) - s->replayed_ms);
+    KC_SET(result, idle_ms, (int64_t)(node_now(n) - s->replayed_ms));
     result->has_awaits_dead_letters = result->awaits_dead_letters = p.has_dead_letters;
     share_partition_release(&p);
     return true;

@@ -13,16 +13,15 @@ Kvorum__ShareItem *share_items_add(struct share_items *list, const struct share_
     struct owned_item *owned = kb_alloc(sizeof(*owned) + snapshot.size);
     Kvorum__ShareItem *item = &owned->message;
     kvorum__share_item__init(item);
-    item->has_topic_id = item->has_partition = item->has_leader_epoch = true;
+    item->has_leader_epoch = true;
     item->has_state_epoch = item->has_version = item->has_error = true;
     item->has_offset = item->has_finished = true;
     owned->topic_id = key->topic_id;
-    item->topic_id = kc_uuid_field(&owned->topic_id);
-    item->partition = key->partition;
+    KC_SET(item, topic_id, kc_uuid_field(&owned->topic_id));
+    KC_SET(item, partition, key->partition);
     if (snapshot.size > 0) {
         memcpy(owned->snapshot, snapshot.data, snapshot.size);
-        item->has_state = true;
-        item->state = (ProtobufCBinaryData){snapshot.size, owned->snapshot};
+        KC_SET(item, state, (ProtobufCBinaryData){snapshot.size, owned->snapshot});
     }
     kb_array_reserve(list->items, list->count, list->capacity);
     list->items[list->count++] = item;
@@ -50,8 +49,7 @@ void node_share_call(struct node *n, const struct share_call *call, node_answer_
     Kvorum__ShareRequest q = KVORUM__SHARE_REQUEST__INIT;
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     int32_t broker_id = call->broker_id;
-    q.has_kind = true;
-    q.kind = call->kind;
+    KC_SET(&q, kind, call->kind);
     q.items = call->items->items;
     q.n_items = call->items->count;
     if (call->group.data != NULL) {
@@ -62,8 +60,7 @@ void node_share_call(struct node *n, const struct share_call *call, node_answer_
     if (call->kind != SHARE_CALL_HIGH_WATERMARKS && call->kind != SHARE_CALL_DEAD_LETTERS) {
         const struct meta_partition *home = coord_partition_of(n, &coord_share_state, call->group);
         broker_id = home != NULL ? home->leader : -1;
-        q.has_coordinator_epoch = true;
-        q.coordinator_epoch = home != NULL ? home->leader_epoch : -1;
+        KC_SET(&q, coordinator_epoch, home != NULL ? home->leader_epoch : -1);
     }
     m.body_case = KVORUM__PEER_MESSAGE__BODY_SHARE_REQUEST;
     m.share_request = &q;
@@ -85,8 +82,7 @@ void node_share_respond(struct node *n, const struct node_reply *to, enum kw_err
 {
     Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
     Kvorum__ShareResponse response = KVORUM__SHARE_RESPONSE__INIT;
-    response.has_error = true;
-    response.error = error;
+    KC_SET(&response, error, error);
     if (items != NULL && error == KW_NONE) {
         response.items = items->items;
         response.n_items = items->count;
@@ -102,12 +98,10 @@ static void add_activity(struct node_share_partition *sp, Kvorum__ShareItem *ret
     if (sp == NULL)
         return;
     if (node_share_is_busy(sp)) {
-        ret->has_idle_ms = true;
-        ret->idle_ms = 0;
+        KC_SET(ret, idle_ms, 0);
     }
     if (sp->renewed_ms != 0) {
-        ret->has_renewed_ms = true;
-        ret->renewed_ms = (int64_t)(node_now(sp->group->node) - sp->renewed_ms);
+        KC_SET(ret, renewed_ms, (int64_t)(node_now(sp->group->node) - sp->renewed_ms));
     }
 }
 

@@ -102,13 +102,11 @@ static void send_to_leader(struct marker_sender *s, const struct meta_partition 
         call->targets[call->count++] = i;
         due[i] = NULL;
     }
-    q.has_producer_id = q.has_producer_epoch = q.has_coordinator_epoch = true;
-    q.has_commit = q.has_epoch_bumped = true;
-    q.producer_id = r->producer.id;
-    q.producer_epoch = r->producer.epoch;
-    q.coordinator_epoch = s->driver->epoch;
-    q.commit = r->state == TXN_PREPARE_COMMIT || KB_MUTANT("txn-abort-marker-commits");
-    q.epoch_bumped = r->v2;
+    KC_SET(&q, producer_id, r->producer.id);
+    KC_SET(&q, producer_epoch, r->producer.epoch);
+    KC_SET(&q, coordinator_epoch, s->driver->epoch);
+    KC_SET(&q, commit, r->state == TXN_PREPARE_COMMIT || KB_MUTANT("txn-abort-marker-commits"));
+    KC_SET(&q, epoch_bumped, r->v2);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_TXN_MARKERS_REQUEST;
     m.txn_markers_request = &q;
     call->sender = s;

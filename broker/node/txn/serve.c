@@ -8,9 +8,8 @@ Kvorum__TxnPartition *node_txn_item_fill(struct node_txn_item *item, const struc
     Kvorum__TxnPartition *p = &item->message;
     kvorum__txn_partition__init(p);
     item->topic_id = *topic_id;
-    p->has_topic_id = p->has_partition = true;
-    p->topic_id = kc_uuid_field(&item->topic_id);
-    p->partition = index;
+    KC_SET(p, topic_id, kc_uuid_field(&item->topic_id));
+    KC_SET(p, partition, index);
     return p;
 }
 
@@ -22,8 +21,7 @@ static void respond(struct node *n, const struct node_reply *to, int32_t *errors
     Kvorum__TxnResponse response = KVORUM__TXN_RESPONSE__INIT;
     response.errors = errors;
     response.n_errors = count;
-    response.has_coordinator_epoch = true;
-    response.coordinator_epoch = coordinator_epoch;
+    KC_SET(&response, coordinator_epoch, coordinator_epoch);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_TXN_RESPONSE;
     m.txn_response = &response;
     node_reply_send(n, to, &m, NULL);

@@ -90,12 +90,12 @@ static void send_call(struct verify_call *call)
         q.partitions[i] = node_txn_item_fill(&items[i], node_partition_topic_id(p),
                                              node_partition_index(p));
     }
-    q.has_transactional_id = q.has_producer_id = q.has_producer_epoch = q.has_add = true;
+    q.has_transactional_id = true;
     q.transactional_id.data = (uint8_t *)kc_str(v->transactional_id.data);
     q.transactional_id.len = (size_t)v->transactional_id.size;
-    q.producer_id = v->producer_id;
-    q.producer_epoch = v->producer_epoch;
-    q.add = v->add;
+    KC_SET(&q, producer_id, v->producer_id);
+    KC_SET(&q, producer_epoch, v->producer_epoch);
+    KC_SET(&q, add, v->add);
     m.body_case = KVORUM__PEER_MESSAGE__BODY_TXN_VERIFY_REQUEST;
     m.txn_verify_request = &q;
     (void)node_call_send(n, (struct node_call){.node_id = home != NULL ? home->leader : -1,

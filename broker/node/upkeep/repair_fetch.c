@@ -348,12 +348,11 @@ static void send_request(struct node_repair_attempt *a)
     Kvorum__ReadRangeRequest rq = KVORUM__READ_RANGE_REQUEST__INIT;
     m.body_case = KVORUM__PEER_MESSAGE__BODY_READ_RANGE_REQUEST;
     m.read_range_request = &rq;
-    rq.has_topic_id = rq.has_partition = rq.has_from_offset = rq.has_to_offset = rq.has_scrub = 1;
-    rq.topic_id = kc_uuid_field(node_partition_topic_id(p));
-    rq.partition = node_partition_index(p);
-    rq.from_offset = a->next;
-    rq.to_offset = a->part.to;
-    rq.scrub = a->scrub && source_is_in_sync(a);
+    KC_SET(&rq, topic_id, kc_uuid_field(node_partition_topic_id(p)));
+    KC_SET(&rq, partition, node_partition_index(p));
+    KC_SET(&rq, from_offset, a->next);
+    KC_SET(&rq, to_offset, a->part.to);
+    KC_SET(&rq, scrub, a->scrub && source_is_in_sync(a));
     node_task_call(&a->task, (struct node_call){.node_id = a->sources[a->source],
                                                 .request = &m,
                                                 .timeout_ms = RESPONSE_TIMEOUT_MS,

@@ -28,8 +28,7 @@ static void respond(struct node *n, const struct node_reply *to, Kvorum__ReadRan
 static void refuse(struct node *n, const struct node_reply *to, enum kw_error error)
 {
     Kvorum__ReadRangeResponse body = KVORUM__READ_RANGE_RESPONSE__INIT;
-    body.has_error = 1;
-    body.error = error;
+    KC_SET(&body, error, error);
     respond(n, to, &body, NULL);
 }
 
@@ -71,18 +70,17 @@ static void send_batches(const struct node_range_read *q)
     struct node_partition *p = q->partition;
     Kvorum__ReadRangeResponse body = KVORUM__READ_RANGE_RESPONSE__INIT;
     struct kb_chain payload = {0};
-    body.has_from_offset = body.has_to_offset = body.has_last_epoch = 1;
+    body.has_last_epoch = 1;
     body.has_purged_below = body.has_intact = 1;
-    body.from_offset = q->read.offset;
-    body.to_offset = take_batches(q, &payload);
+    KC_SET(&body, from_offset, q->read.offset);
+    KC_SET(&body, to_offset, take_batches(q, &payload));
     if (body.to_offset > body.from_offset) {
         body.last_epoch = log_epoch_at(log_of(p), body.to_offset - 1);
         /* After the read: compaction may have swapped the segment just before it. */
         body.purged_below = node_partition_purged_below(p);
         body.intact = q->scrub && node_repair_scrub(p);
     } else {
-        body.has_resume_offset = 1;
-        body.resume_offset = resume_offset(log_of(p), body.from_offset);
+        KC_SET(&body, resume_offset, resume_offset(log_of(p), body.from_offset));
     }
     respond(node_partition_node(p), &q->reply, &body, &payload);
 }

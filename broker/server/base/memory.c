@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 /* What a burst has left on the heap stays resident until it is asked for. */
-#define TRIM_ABOVE_BYTES ((size_t)32 * 1024 * 1024) /* resident beyond what is in use */
-#define TRIM_KEEP_BYTES ((size_t)4 * 1024 * 1024)
+constexpr size_t TRIM_ABOVE_BYTES = (size_t)32 * 1024 * 1024; /* resident beyond what is in use */
+constexpr size_t TRIM_KEEP_BYTES = (size_t)4 * 1024 * 1024;
 
 /* Bytes of this process that are in memory; 0 when that cannot be found out. */
 static uint64_t resident_bytes(void)

@@ -5,7 +5,7 @@
 
 #include "broker/server/config/config_text.h"
 
-#define FILE_BYTES_MAX ((size_t)1 << 20)
+constexpr size_t FILE_BYTES_MAX = (size_t)1 << 20;
 #define BLANKS " \t"
 
 char *srv_aws_file_read(const struct srv_host *host, const char *path, int *ret_error)

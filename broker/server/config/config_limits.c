@@ -14,9 +14,9 @@
 #define HEARTBEAT "broker.heartbeat.interval.ms"
 #define SESSION "broker.session.timeout.ms"
 
-#define MEMORY_BYTES_MIN (INT64_C(16) << 20)
-#define QUERIES_BYTES_MIN (INT64_C(32) << 20)
-#define UNBUDGETED_BYTES (INT64_C(16) << 20) /* code, stacks and metadata */
+constexpr int64_t MEMORY_BYTES_MIN = INT64_C(16) << 20;
+constexpr int64_t QUERIES_BYTES_MIN = INT64_C(32) << 20;
+constexpr int64_t UNBUDGETED_BYTES = INT64_C(16) << 20; /* code, stacks and metadata */
 
 /* Query processes count towards the same memory limit as the broker. The console's get the whole
  * setting, and the registry's another half of it. */

@@ -8,7 +8,7 @@
 
 /* Together they bound the time and memory that expansion takes. */
 #define PLACEHOLDERS_MAX 10000
-#define EXPANDED_BYTES_MAX ((size_t)16 << 20)
+constexpr size_t EXPANDED_BYTES_MAX = (size_t)16 << 20;
 
 struct expansion {
     struct srv_config *config;

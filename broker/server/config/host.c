@@ -12,7 +12,7 @@
 
 #include "proto/base/mem.h"
 
-#define PROC_BYTES_MAX ((size_t)16 << 20)
+constexpr size_t PROC_BYTES_MAX = (size_t)16 << 20;
 
 static char *full_path(const struct srv_host *h, const char *path)
 {

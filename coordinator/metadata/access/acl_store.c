@@ -145,11 +145,10 @@ const Kc__Record *meta_acl_record_fill(struct meta_acl_record *r, const struct k
 {
     Kc__AclRecord *m = &r->acl;
     kc__acl_record__init(m);
-    m->has_resource_type = m->has_pattern_type = m->has_operation = m->has_permission_type = 1;
-    m->resource_type = (uint8_t)acl->resource;
-    m->pattern_type = (uint8_t)acl->pattern;
-    m->operation = (uint8_t)acl->operation;
-    m->permission_type = (uint8_t)acl->permission;
+    KC_SET(m, resource_type, (uint8_t)acl->resource);
+    KC_SET(m, pattern_type, (uint8_t)acl->pattern);
+    KC_SET(m, operation, (uint8_t)acl->operation);
+    KC_SET(m, permission_type, (uint8_t)acl->permission);
     m->resource_name = kc_str(acl->name.data);
     m->principal = kc_str(acl->principal.data);
     m->host = kc_str(acl->host.data);

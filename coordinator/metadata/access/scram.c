@@ -123,8 +123,7 @@ const Kc__Record *meta_scram_record_fill(struct meta_scram_record *r, const stru
     const Kc__Record *record = empty_record(r);
     Kc__ScramRecord *m = &r->scram;
     m->user = kc_str(c->user);
-    m->has_mechanism = 1;
-    m->mechanism = (int32_t)c->mechanism;
+    KC_SET(m, mechanism, (int32_t)c->mechanism);
     m->has_iterations = m->has_salt = m->has_stored_key = m->has_server_key = c->salt_size > 0;
     m->iterations = c->iterations;
     m->salt = bytes_field(c->salt, c->salt_size);

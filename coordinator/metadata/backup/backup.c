@@ -120,24 +120,20 @@ bool meta_backup_is_unwritten(const struct meta_image *image, uint64_t sequence)
 Kc__BackupRecord meta_backup_record(const struct meta_backup *b)
 {
     Kc__BackupRecord r = KC__BACKUP_RECORD__INIT;
-    r.has_sequence = r.has_state = r.has_token = r.has_full = true;
-    r.has_started_ms = r.has_finished_ms = r.has_attempt = true;
-    r.has_topics = r.has_partitions = r.has_groups = r.has_missing = true;
-    r.has_data_bytes = r.has_uploaded_bytes = r.has_index_bytes = true;
-    r.sequence = b->sequence;
-    r.state = b->state;
-    r.token = b->token;
-    r.full = b->full;
-    r.started_ms = b->started_ms;
-    r.finished_ms = b->finished_ms;
-    r.attempt = b->attempt;
-    r.topics = b->totals.topics;
-    r.partitions = b->totals.partitions;
-    r.groups = b->totals.groups;
-    r.missing = b->totals.missing;
-    r.data_bytes = b->totals.data_bytes;
-    r.uploaded_bytes = b->totals.uploaded_bytes;
-    r.index_bytes = b->totals.index_bytes;
+    KC_SET(&r, sequence, b->sequence);
+    KC_SET(&r, state, b->state);
+    KC_SET(&r, token, b->token);
+    KC_SET(&r, full, b->full);
+    KC_SET(&r, started_ms, b->started_ms);
+    KC_SET(&r, finished_ms, b->finished_ms);
+    KC_SET(&r, attempt, b->attempt);
+    KC_SET(&r, topics, b->totals.topics);
+    KC_SET(&r, partitions, b->totals.partitions);
+    KC_SET(&r, groups, b->totals.groups);
+    KC_SET(&r, missing, b->totals.missing);
+    KC_SET(&r, data_bytes, b->totals.data_bytes);
+    KC_SET(&r, uploaded_bytes, b->totals.uploaded_bytes);
+    KC_SET(&r, index_bytes, b->totals.index_bytes);
     r.has_shortened = r.has_emptied = b->totals.shortened > 0;
     r.shortened = b->totals.shortened;
     r.emptied = b->totals.emptied;

@@ -132,8 +132,7 @@ static void export_configs(const struct meta_resource_configs *from,
                            void (*emit)(void *, const Kc__Record *), void *arg)
 {
     Kc__ConfigRecord config = KC__CONFIG_RECORD__INIT;
-    config.has_resource_type = true;
-    config.resource_type = from->type;
+    KC_SET(&config, resource_type, from->type);
     config.resource_name = from->name;
     for (size_t i = 0; i < from->configs.count; i++) {
         config.name = from->configs.entries[i].name;

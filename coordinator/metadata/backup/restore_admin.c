@@ -63,8 +63,7 @@ static void add_omissions(struct meta_restore_command *k)
         return;
     o.texts = k->omissions;
     o.n_texts = k->omissions_count < room ? k->omissions_count : room;
-    o.has_count = 1;
-    o.count = k->omissions_count;
+    KC_SET(&o, count, k->omissions_count);
     r.kind_case = KVORUM__RESTORE_RECORD__KIND_OMISSIONS;
     r.omissions = &o;
     meta_restore_add(k, &r);
@@ -100,8 +99,7 @@ static void skip_producer_ids(struct meta_restore_command *k, int64_t issued)
     Kc__ProducerIdsRecord ids = KC__PRODUCER_IDS_RECORD__INIT;
     if (issued < 0 || issued > INT64_MAX / 2 || KB_MUTANT("restore-keeps-producer-ids"))
         return;
-    ids.has_next_id = 1;
-    ids.next_id = issued + META_RECOVERY_PRODUCER_ID_STEP;
+    KC_SET(&ids, next_id, issued + META_RECOVERY_PRODUCER_ID_STEP);
     if (ids.next_id > meta_image_next_producer_id(k->c->image))
         meta_records_add(&k->result->records, META_RECORD(PRODUCER_IDS, .producer_ids = &ids));
 }
@@ -123,10 +121,9 @@ static struct meta_verdict begin(struct meta_restore_command *k,
     head.principal = b->head->principal;
     head.host = b->head->host;
     head.roles = b->head->roles;
-    head.has_request_id = head.has_phase = head.has_started_ms = 1;
-    head.request_id = b->head->request_id;
-    head.phase = head.options->topic != NULL ? META_RESTORE_TOPICS : META_RESTORE_SETTINGS;
-    head.started_ms = k->wall_ms;
+    KC_SET(&head, request_id, b->head->request_id);
+    KC_SET(&head, phase, head.options->topic != NULL ? META_RESTORE_TOPICS : META_RESTORE_SETTINGS);
+    KC_SET(&head, started_ms, k->wall_ms);
     add_head(k, &head);
     if (b->has_next_producer_id)
         skip_producer_ids(k, b->next_producer_id);

@@ -244,15 +244,14 @@ Kvorum__RestoreHead meta_restore_head(const struct meta_restore *r, Kvorum__Rest
     Kvorum__RestoreHead h = KVORUM__RESTORE_HEAD__INIT;
     meta_restore_options_fill(&r->options, options);
     h.options = options;
-    h.has_id = h.has_request_id = h.has_phase = h.has_next_item = h.has_started_ms = 1;
-    h.id = r->id;
-    h.request_id = r->request_id;
+    KC_SET(&h, id, r->id);
+    KC_SET(&h, request_id, r->request_id);
     h.principal = r->principal;
     h.roles = r->roles;
     h.host = r->host;
-    h.phase = r->phase;
-    h.next_item = r->next_item;
-    h.started_ms = r->started_ms;
+    KC_SET(&h, phase, r->phase);
+    KC_SET(&h, next_item, r->next_item);
+    KC_SET(&h, started_ms, r->started_ms);
     h.problem = r->problem.text;
     h.has_lasting = h.lasting = r->problem.lasting;
     h.has_ended_ms = h.has_topics = h.has_partitions = h.has_size_bytes = r->phase >=
@@ -296,8 +295,7 @@ static void emit_topic(const struct meta_restore_topic *t, meta_emit_fn *emit, v
 {
     Kvorum__RestoreRecord r = KVORUM__RESTORE_RECORD__INIT;
     Kvorum__RestoreRecord__Topic topic = KVORUM__RESTORE_RECORD__TOPIC__INIT;
-    topic.has_topic_id = 1;
-    topic.topic_id = kc_uuid_field(&t->id);
+    KC_SET(&topic, topic_id, kc_uuid_field(&t->id));
     topic.size_bytes = kb_new_array(uint64_t, t->partitions_count);
     for (size_t i = 0; i < t->partitions_count; i++)
         topic.size_bytes[topic.n_size_bytes++] = t->partitions[i].size_bytes;
@@ -307,11 +305,10 @@ static void emit_topic(const struct meta_restore_topic *t, meta_emit_fn *emit, v
     (void)kb_free(topic.size_bytes);
     for (size_t i = 0; i < t->partitions_count; i++) {
         Kvorum__RestoreProgress p = KVORUM__RESTORE_PROGRESS__INIT;
-        p.has_topic_id = p.has_partition = p.has_done_bytes = p.has_complete_epoch = 1;
-        p.topic_id = topic.topic_id;
-        p.partition = (int32_t)i;
-        p.done_bytes = t->partitions[i].done_bytes;
-        p.complete_epoch = t->partitions[i].complete_epoch;
+        KC_SET(&p, topic_id, topic.topic_id);
+        KC_SET(&p, partition, (int32_t)i);
+        KC_SET(&p, done_bytes, t->partitions[i].done_bytes);
+        KC_SET(&p, complete_epoch, t->partitions[i].complete_epoch);
         p.problem = t->partitions[i].problem.text;
         p.has_lasting = p.lasting = t->partitions[i].problem.lasting;
         r.kind_case = KVORUM__RESTORE_RECORD__KIND_PROGRESS;
@@ -336,8 +333,7 @@ void meta_restores_emit(const struct meta_image *image, meta_emit_fn *emit, void
         emit_topic(&last->topics[i], emit, arg);
     omissions.texts = last->omissions;
     omissions.n_texts = last->omissions_kept;
-    omissions.has_count = 1;
-    omissions.count = last->omissions_count;
+    KC_SET(&omissions, count, last->omissions_count);
     r.kind_case = KVORUM__RESTORE_RECORD__KIND_OMISSIONS;
     r.omissions = &omissions;
     meta_restore_emit(&r, emit, arg);

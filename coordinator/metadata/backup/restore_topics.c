@@ -67,15 +67,13 @@ static void mark(struct meta_restore_command *k, const Kvorum__RestoreNewTopic *
     Kc__MirrorTopicRecord copy = meta_mirror_topic_record(id);
     Kvorum__RestoreRecord__Topic topic = KVORUM__RESTORE_RECORD__TOPIC__INIT;
     Kvorum__RestoreRecord r = KVORUM__RESTORE_RECORD__INIT;
-    copy.has_source_topic_id = copy.has_state = copy.has_partitions = copy.has_wall_ms = 1;
     copy.mirror_name = kc_str("");
-    copy.source_topic_id = t->source_topic_id;
-    copy.state = META_MIRRORED_COPYING;
-    copy.partitions = (uint32_t)t->n_size_bytes;
-    copy.wall_ms = k->wall_ms;
+    KC_SET(&copy, source_topic_id, t->source_topic_id);
+    KC_SET(&copy, state, META_MIRRORED_COPYING);
+    KC_SET(&copy, partitions, (uint32_t)t->n_size_bytes);
+    KC_SET(&copy, wall_ms, k->wall_ms);
     meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &copy));
-    topic.has_topic_id = 1;
-    topic.topic_id = copy.topic_id;
+    KC_SET(&topic, topic_id, copy.topic_id);
     topic.size_bytes = t->size_bytes;
     topic.n_size_bytes = t->n_size_bytes;
     r.kind_case = KVORUM__RESTORE_RECORD__KIND_TOPIC;
@@ -83,9 +81,8 @@ static void mark(struct meta_restore_command *k, const Kvorum__RestoreNewTopic *
     meta_restore_add(k, &r);
     for (size_t i = 0; i < t->n_inherited; i++) {
         Kc__TierRecord tier = *t->inherited[i];
-        tier.has_topic_id = tier.has_sequence = 1;
-        tier.topic_id = copy.topic_id;
-        tier.sequence = 1;
+        KC_SET(&tier, topic_id, copy.topic_id);
+        KC_SET(&tier, sequence, 1);
         meta_records_add(&k->result->records, META_RECORD(TIER, .tier = &tier));
     }
     meta_note(k->result, "event=restore_topic_created topic=%s partitions=%zu", t->name,

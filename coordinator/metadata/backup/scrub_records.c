@@ -12,36 +12,31 @@ enum { RECORD_BYTES_MAX = 1024 };
 static Kc__ScrubRecord__Entry entry_record(const struct meta_scrub_entry *e)
 {
     Kc__ScrubRecord__Entry r = KC__SCRUB_RECORD__ENTRY__INIT;
-    r.has_topic_id = r.has_partition = r.has_start_offset = r.has_end_offset = true;
-    r.has_corrupt = r.has_tier = true;
-    r.has_first_backup = r.has_last_backup = r.has_compared_backup = true;
-    r.topic_id = kc_uuid_field(&e->topic_id);
-    r.partition = e->partition;
+    KC_SET(&r, topic_id, kc_uuid_field(&e->topic_id));
+    KC_SET(&r, partition, e->partition);
     r.name = kc_str(e->name);
-    r.start_offset = e->start_offset;
-    r.end_offset = e->end_offset;
-    r.corrupt = e->corrupt;
-    r.tier = e->tier;
-    r.first_backup = e->first_backup;
-    r.last_backup = e->last_backup;
-    r.compared_backup = e->compared_backup;
+    KC_SET(&r, start_offset, e->start_offset);
+    KC_SET(&r, end_offset, e->end_offset);
+    KC_SET(&r, corrupt, e->corrupt);
+    KC_SET(&r, tier, e->tier);
+    KC_SET(&r, first_backup, e->first_backup);
+    KC_SET(&r, last_backup, e->last_backup);
+    KC_SET(&r, compared_backup, e->compared_backup);
     return r;
 }
 
 static Kc__ScrubRecord__Cursor cursor_record(const struct meta_scrub_cursor *c)
 {
     Kc__ScrubRecord__Cursor r = KC__SCRUB_RECORD__CURSOR__INIT;
-    r.has_phase = r.has_topic_id = r.has_backup = r.has_topic = r.has_partition = true;
-    r.has_offset = r.has_end_offset = r.has_started_ms = r.has_finished_ms = true;
-    r.phase = c->phase;
-    r.topic_id = kc_uuid_field(&c->topic_id);
-    r.backup = c->backup;
-    r.topic = c->topic;
-    r.partition = c->partition;
-    r.offset = c->offset;
-    r.end_offset = c->end_offset;
-    r.started_ms = c->started_ms;
-    r.finished_ms = c->finished_ms;
+    KC_SET(&r, phase, c->phase);
+    KC_SET(&r, topic_id, kc_uuid_field(&c->topic_id));
+    KC_SET(&r, backup, c->backup);
+    KC_SET(&r, topic, c->topic);
+    KC_SET(&r, partition, c->partition);
+    KC_SET(&r, offset, c->offset);
+    KC_SET(&r, end_offset, c->end_offset);
+    KC_SET(&r, started_ms, c->started_ms);
+    KC_SET(&r, finished_ms, c->finished_ms);
     return r;
 }
 
@@ -50,9 +45,8 @@ void meta_scrub_change_pack(const struct meta_scrub_change *c, struct kb_buf *re
     Kc__ScrubRecord r = KC__SCRUB_RECORD__INIT;
     Kc__ScrubRecord__Entry entry = entry_record(&c->entry);
     Kc__ScrubRecord__Cursor cursor = cursor_record(&c->cursor);
-    r.has_list = r.has_operation = true;
-    r.list = c->list;
-    r.operation = c->operation;
+    KC_SET(&r, list, c->list);
+    KC_SET(&r, operation, c->operation);
     if (c->operation == META_SCRUB_SET_CURSOR)
         r.cursor = &cursor;
     else

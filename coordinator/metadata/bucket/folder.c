@@ -4,6 +4,7 @@
 #include "coordinator/metadata/extension.h"
 #include "proto/base/assert.h"
 #include "proto/base/err.h"
+#include "proto/cluster/field.h"
 
 uint64_t meta_history_folder(const struct meta_image *image, size_t history)
 {
@@ -75,11 +76,10 @@ static void emit_folder(uint64_t folder, size_t history, struct meta_folder_mark
                         meta_emit_fn *emit, void *arg)
 {
     Kc__FolderRecord r = KC__FOLDER_RECORD__INIT;
-    r.has_folder = r.has_history = r.has_generation = r.has_token = true;
-    r.folder = folder;
-    r.history = (uint32_t)history;
-    r.generation = marker.generation;
-    r.token = marker.token;
+    KC_SET(&r, folder, folder);
+    KC_SET(&r, history, (uint32_t)history);
+    KC_SET(&r, generation, marker.generation);
+    KC_SET(&r, token, marker.token);
     emit(arg, META_RECORD(FOLDER, .folder = &r));
 }
 

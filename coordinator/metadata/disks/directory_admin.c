@@ -174,8 +174,8 @@ static void remove_directory(struct meta_plan *plan, const Kvorum__DirectoryRemo
                         .spread = {.controller = plan->c},
                         .out = out};
     struct meta_verdict v = check_removal(plan, &r, q, arena);
-    out->has_error = out->has_replicas = out->has_last_copies = out->has_unfinished = 1;
-    out->error = v.error;
+    out->has_replicas = out->has_last_copies = out->has_unfinished = 1;
+    KC_SET(out, error, v.error);
     out->message = meta_text(arena, v.message);
     if (v.error != KW_NONE || q->dry_run)
         return;
@@ -184,7 +184,7 @@ static void remove_directory(struct meta_plan *plan, const Kvorum__DirectoryRemo
     if (out->unfinished)
         return;
     Kc__BrokerDirectory change = KC__BROKER_DIRECTORY__INIT;
-    change.has_removed = change.removed = 1;
+    KC_SET(&change, removed, true);
     meta_emit_directory_change(plan->result, r.broker, r.directory, change);
     meta_note(plan->result, "event=directory_removed broker=%d dir=%s replicas=%u%s", q->node_id,
               KB_QUOTE(r.directory->path != NULL ? r.directory->path : ""), out->replicas,

@@ -10,10 +10,9 @@ void meta_emit_directory_change(struct meta_result *result, const struct meta_br
 {
     Kc__BrokerChangeRecord broker = KC__BROKER_CHANGE_RECORD__INIT;
     KB_ASSERT(meta_broker_directory(b, &d->id) == d);
-    change.has_id = broker.has_broker_id = broker.has_broker_epoch = 1;
-    change.id = kc_uuid_field(&d->id);
-    broker.broker_id = b->id;
-    broker.broker_epoch = b->epoch;
+    KC_SET(&change, id, kc_uuid_field(&d->id));
+    KC_SET(&broker, broker_id, b->id);
+    KC_SET(&broker, broker_epoch, b->epoch);
     broker.directory = &change;
     meta_records_add(&result->records, META_RECORD(BROKER_CHANGE, .broker_change = &broker));
 }
@@ -31,8 +30,7 @@ bool meta_directories_heartbeat(struct meta_controller *c, const struct meta_bro
         if (d == NULL || d->path == NULL || d->failed || (!h->failed && stalled == d->stalled))
             continue;
         change.has_failed = change.failed = h->failed;
-        change.has_stalled = 1;
-        change.stalled = stalled;
+        KC_SET(&change, stalled, stalled);
         meta_emit_directory_change(result, b, d, change);
         if (h->failed)
             meta_note(result, "event=directory_offline broker=%d dir=%s", b->id, KB_QUOTE(d->path));

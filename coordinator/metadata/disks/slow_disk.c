@@ -5,6 +5,7 @@
 #include "proto/base/quote.h"
 #include "proto/base/mem.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/field.h"
 #include "proto/cluster/space.h"
 
 enum {
@@ -109,8 +110,7 @@ static bool is_found_slow(const struct meta_plan *plan, const struct disk *d,
 static void emit_directory_mark(struct meta_result *result, const struct disk *d, bool slow)
 {
     Kc__BrokerDirectory change = KC__BROKER_DIRECTORY__INIT;
-    change.has_slow = 1;
-    change.slow = slow;
+    KC_SET(&change, slow, slow);
     meta_emit_directory_change(result, d->broker, d->directory, change);
     meta_note(result, "event=broker_disk_%s broker=%d wait_ms=%llu dir=%s",
               slow ? "slow" : "fast_again", d->broker->id,
@@ -126,10 +126,9 @@ static void emit_mark(struct meta_result *result, const struct disk *d, bool slo
         emit_directory_mark(result, d, slow);
         return;
     }
-    change.has_broker_id = change.has_broker_epoch = change.has_slow = 1;
-    change.broker_id = b->id;
-    change.broker_epoch = b->epoch;
-    change.slow = slow;
+    KC_SET(&change, broker_id, b->id);
+    KC_SET(&change, broker_epoch, b->epoch);
+    KC_SET(&change, slow, slow);
     meta_records_add(&result->records, META_RECORD(BROKER_CHANGE, .broker_change = &change));
     meta_note(result, "event=broker_disk_%s broker=%d wait_ms=%llu", slow ? "slow" : "fast_again",
               b->id, (unsigned long long)(d->watch->wait_us / 1000));

@@ -19,9 +19,8 @@ static Kc__MirrorTopicRecord state_record(const struct meta_mirror_command *k,
                                           enum meta_mirrored_state state)
 {
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
-    r.has_state = r.has_wall_ms = 1;
-    r.state = state;
-    r.wall_ms = k->wall_ms;
+    KC_SET(&r, state, state);
+    KC_SET(&r, wall_ms, k->wall_ms);
     return r;
 }
 
@@ -299,9 +298,8 @@ struct meta_verdict meta_mirror_stop(struct meta_mirror_command *k,
         Kc__MirrorTopicRecord r = state_record(k, t, META_MIRRORED_SEALING);
         r.has_failed_over = r.failed_over = failover || meta_mirror_halted_partition(t) != NULL;
         if (!failover && ready->topics[i]->has_commits_count) {
-            r.has_commits_count = r.has_commits_sum = 1;
-            r.commits_count = ready->topics[i]->commits_count;
-            r.commits_sum = ready->topics[i]->commits_sum;
+            KC_SET(&r, commits_count, ready->topics[i]->commits_count);
+            KC_SET(&r, commits_sum, ready->topics[i]->commits_sum);
         }
         meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     }
@@ -400,7 +398,7 @@ static struct meta_verdict remove_mirror(struct meta_mirror_command *k)
                            "lacks a leader or in-sync replicas. See: %s",
                            sealing, name, KW_COMMAND("kvorum mirror status %s", name));
     Kc__MirrorRecord r = meta_mirror_record(k->mirror);
-    r.has_removed = r.removed = 1;
+    KC_SET(&r, removed, true);
     meta_records_add(&k->result->records, META_RECORD(MIRROR, .mirror = &r));
     meta_note(k->result, "event=mirror_removed mirror=%s", name);
     return meta_fine();

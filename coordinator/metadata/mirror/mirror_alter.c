@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/regex.h"
+#include "proto/cluster/field.h"
 
 enum { CLOCK_SKEW_MS = 60000 };
 enum { TOPICS, EXCLUDED_TOPICS, GROUPS, EXCLUDED_GROUPS, PATTERNS };
@@ -72,8 +73,8 @@ static struct meta_verdict check_filters(struct meta_mirror_command *k, const st
 void meta_mirror_forget(struct meta_mirror_command *k, char *topic)
 {
     Kc__MirrorAbsentRecord r = KC__MIRROR_ABSENT_RECORD__INIT;
-    r.has_mirror_id = r.has_forgotten = r.forgotten = 1;
-    r.mirror_id = k->mirror->id;
+    KC_SET(&r, forgotten, true);
+    KC_SET(&r, mirror_id, k->mirror->id);
     r.topic = topic;
     meta_records_add(&k->result->records, META_RECORD(MIRROR_ABSENT, .mirror_absent = &r));
 }

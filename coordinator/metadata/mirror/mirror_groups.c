@@ -88,9 +88,8 @@ void meta_mirror_emit_group(const struct meta_mirror *m, struct meta_mirror_grou
                             meta_emit_fn *emit, void *arg)
 {
     Kc__MirrorGroupRecord r = KC__MIRROR_GROUP_RECORD__INIT;
-    r.has_mirror_id = r.has_group = 1;
-    r.mirror_id = m->id;
-    r.group = (ProtobufCBinaryData){(size_t)g.id.size, (uint8_t *)kc_str(g.id.data)};
+    KC_SET(&r, mirror_id, m->id);
+    KC_SET(&r, group, (ProtobufCBinaryData){(size_t)g.id.size, (uint8_t *)kc_str(g.id.data)});
     r.has_waits = r.waits = g.waits;
     r.has_commits_count = r.has_commits_sum = g.commits.known;
     r.commits_count = g.commits.count;

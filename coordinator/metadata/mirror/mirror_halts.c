@@ -3,6 +3,7 @@
 
 #include "coordinator/metadata/mirror/mirror_admin_private.h"
 #include "proto/base/mutant.h"
+#include "proto/cluster/field.h"
 #include "proto/kafka/names.h"
 
 static struct meta_log_config config_of(const struct meta_mirror_command *k,
@@ -72,9 +73,8 @@ void meta_mirror_note_retention(struct meta_mirror_command *k, const struct meta
         (after.cleanup_compact && after.delete_retention_ms <= before.delete_retention_ms))
         return;
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
-    r.has_former_delete_retention_ms = r.has_former_until_ms = 1;
-    r.former_delete_retention_ms = before.delete_retention_ms;
-    r.former_until_ms = k->wall_ms;
+    KC_SET(&r, former_delete_retention_ms, before.delete_retention_ms);
+    KC_SET(&r, former_until_ms, k->wall_ms);
     if (former_value_matters(t->mirrored) &&
         t->mirrored->former_delete_retention_ms < before.delete_retention_ms)
         r.former_delete_retention_ms = t->mirrored->former_delete_retention_ms;

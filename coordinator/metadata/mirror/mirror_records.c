@@ -23,10 +23,9 @@ Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m)
     r.has_narrow_acls = r.narrow_acls = m->narrow_acls;
     r.has_paused = r.paused = m->paused;
     r.has_forced = r.forced = m->forced;
-    r.has_throttle_bytes = r.has_phase = r.has_created_ms = 1;
-    r.throttle_bytes = m->throttle_bytes;
-    r.phase = m->phase;
-    r.created_ms = m->created_ms;
+    KC_SET(&r, throttle_bytes, m->throttle_bytes);
+    KC_SET(&r, phase, m->phase);
+    KC_SET(&r, created_ms, m->created_ms);
     r.has_reversal = m->reversal != META_REVERSAL_NONE;
     r.reversal = m->reversal;
     r.has_reverses_ms = m->reverses_ms != 0;
@@ -37,8 +36,7 @@ Kc__MirrorRecord meta_mirror_record(const struct meta_mirror *m)
 Kc__MirrorTopicRecord meta_mirror_topic_record(const struct kb_uuid *topic_id)
 {
     Kc__MirrorTopicRecord r = KC__MIRROR_TOPIC_RECORD__INIT;
-    r.has_topic_id = 1;
-    r.topic_id = kc_uuid_field(topic_id);
+    KC_SET(&r, topic_id, kc_uuid_field(topic_id));
     return r;
 }
 
@@ -56,9 +54,8 @@ void meta_mirror_emit_partition(const struct meta_partition *p,
         source_epochs[i] = state->epochs[i].source_epoch;
         offsets[i] = state->epochs[i].offset;
     }
-    r.has_topic_id = r.has_partition = r.has_complete_as_of_ms = 1;
-    r.topic_id = kc_uuid_field(&p->topic->id);
-    r.partition = p->index;
+    KC_SET(&r, topic_id, kc_uuid_field(&p->topic->id));
+    KC_SET(&r, partition, p->index);
     r.n_leader_epochs = r.n_source_epochs = r.n_epoch_offsets = state->epochs_count;
     r.leader_epochs = leader_epochs;
     r.source_epochs = source_epochs;
@@ -69,7 +66,7 @@ void meta_mirror_emit_partition(const struct meta_partition *p,
     r.source_end = state->source_end;
     r.lag_records = state->lag_records;
     r.source_ms = state->source_ms;
-    r.complete_as_of_ms = state->complete_as_of_ms;
+    KC_SET(&r, complete_as_of_ms, state->complete_as_of_ms);
     r.has_caught_up = r.caught_up = state->caught_up;
     r.has_seal_epoch = state->seal_epoch >= 0;
     r.seal_epoch = state->seal_epoch;
@@ -90,8 +87,7 @@ void meta_mirror_emit_fence(const struct meta_topic *t, uint64_t mirror_id, meta
                             void *arg)
 {
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
-    r.has_fenced_by = 1;
-    r.fenced_by = mirror_id;
+    KC_SET(&r, fenced_by, mirror_id);
     emit(arg, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
 }
 
@@ -99,8 +95,7 @@ void meta_mirror_emit_absent(const struct meta_mirror *m, struct meta_mirror_abs
                              meta_emit_fn *emit, void *arg)
 {
     Kc__MirrorAbsentRecord r = KC__MIRROR_ABSENT_RECORD__INIT;
-    r.has_mirror_id = 1;
-    r.mirror_id = m->id;
+    KC_SET(&r, mirror_id, m->id);
     r.topic = absent.name;
     r.has_recopy = r.recopy = absent.recopy;
     r.has_source_topic_id = !kb_uuid_is_zero(&absent.source_topic_id);
@@ -113,8 +108,7 @@ static void emit_mirrors(const struct meta_image *image, meta_emit_fn *emit, voi
     for (size_t i = 0; i < image->mirrors.count; i++) {
         const struct meta_mirror_entry *e = &image->mirrors.entries[i];
         Kc__MirrorRecord r = meta_mirror_record(&e->mirror);
-        r.has_changed_index = 1;
-        r.changed_index = e->mirror.changed_index;
+        KC_SET(&r, changed_index, e->mirror.changed_index);
         emit(arg, META_RECORD(MIRROR, .mirror = &r));
         for (size_t k = 0; k < e->absent_count; k++)
             meta_mirror_emit_absent(&e->mirror, e->absent[k], emit, arg);
@@ -131,16 +125,15 @@ static void emit_copy(const struct meta_topic *t, meta_emit_fn *emit, void *arg)
     if (m == NULL)
         return;
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
-    r.has_mirror_id = r.has_source_topic_id = r.has_state = r.has_partitions = r.has_wall_ms = 1;
-    r.mirror_id = m->mirror_id;
+    KC_SET(&r, mirror_id, m->mirror_id);
     r.mirror_name = m->mirror_name;
-    r.source_topic_id = kc_uuid_field(&m->source_topic_id);
+    KC_SET(&r, source_topic_id, kc_uuid_field(&m->source_topic_id));
     r.start_offsets = m->start_offsets;
     r.n_start_offsets = m->start_offsets_count;
-    r.state = m->state;
+    KC_SET(&r, state, m->state);
     r.has_failed_over = r.failed_over = m->failed_over;
-    r.partitions = (uint32_t)m->partitions_count;
-    r.wall_ms = m->state_ms;
+    KC_SET(&r, partitions, (uint32_t)m->partitions_count);
+    KC_SET(&r, wall_ms, m->state_ms);
     r.has_commits_count = r.has_commits_sum = m->commits.known;
     r.commits_count = m->commits.count;
     r.commits_sum = m->commits.sum;

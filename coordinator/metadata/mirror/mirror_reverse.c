@@ -65,13 +65,12 @@ static Kc__MirrorTopicRecord copy_record(const struct takeover *o, const struct 
                                          size_t partitions)
 {
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(id);
-    r.has_mirror_id = r.has_source_topic_id = r.has_state = r.has_partitions = r.has_wall_ms = 1;
-    r.mirror_id = o->k->mirror->id;
+    KC_SET(&r, mirror_id, o->k->mirror->id);
     r.mirror_name = o->k->mirror->name;
-    r.source_topic_id = o->req->source_topic_id;
-    r.state = META_MIRRORED_COPYING;
-    r.partitions = (uint32_t)partitions;
-    r.wall_ms = o->k->wall_ms;
+    KC_SET(&r, source_topic_id, o->req->source_topic_id);
+    KC_SET(&r, state, META_MIRRORED_COPYING);
+    KC_SET(&r, partitions, (uint32_t)partitions);
+    KC_SET(&r, wall_ms, o->k->wall_ms);
     return r;
 }
 

@@ -281,18 +281,18 @@ static void mark_copy(struct meta_mirror_command *k, const Kvorum__MirrorTopicUp
                       const struct kb_uuid *id)
 {
     Kc__MirrorTopicRecord r = meta_mirror_topic_record(id);
-    r.has_mirror_id = r.has_source_topic_id = r.has_state = r.has_partitions = r.has_wall_ms = 1;
-    r.mirror_id = k->mirror->id;
+    KC_SET(&r, mirror_id, k->mirror->id);
     r.mirror_name = k->mirror->name;
-    r.source_topic_id = item->source_topic_id;
+    KC_SET(&r, source_topic_id, item->source_topic_id);
     if (k->mirror->start_ms != 0 && item->n_start_offsets == (size_t)item->partitions) {
         r.start_offsets = item->start_offsets;
         r.n_start_offsets = item->n_start_offsets;
     }
-    r.state = k->mirror->phase == META_MIRROR_PROMOTING ? META_MIRRORED_PROMOTING
-                                                        : META_MIRRORED_COPYING;
-    r.partitions = (uint32_t)item->partitions;
-    r.wall_ms = k->wall_ms;
+    KC_SET(&r, state,
+           k->mirror->phase == META_MIRROR_PROMOTING ? META_MIRRORED_PROMOTING
+                                                     : META_MIRRORED_COPYING);
+    KC_SET(&r, partitions, (uint32_t)item->partitions);
+    KC_SET(&r, wall_ms, k->wall_ms);
     meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
     meta_note(k->result, "event=mirror_topic_created mirror=%s topic=%s partitions=%d",
               k->mirror->name, item->name, item->partitions);
@@ -338,9 +338,8 @@ static void grow_collected(struct updates *u)
         }
         const struct meta_topic *t = meta_find_topic(k->c->image, result->name);
         Kc__MirrorTopicRecord r = meta_mirror_topic_record(&t->id);
-        r.has_partitions = r.has_wall_ms = 1;
-        r.partitions = (uint32_t)u->growths.topics[i].count;
-        r.wall_ms = k->wall_ms;
+        KC_SET(&r, partitions, (uint32_t)u->growths.topics[i].count);
+        KC_SET(&r, wall_ms, k->wall_ms);
         meta_records_add(&k->result->records, META_RECORD(MIRROR_TOPIC, .mirror_topic = &r));
         meta_note(k->result, "event=mirror_partitions_added mirror=%s topic=%s partitions=%u",
                   k->mirror->name, t->name, r.partitions);

@@ -351,9 +351,8 @@ static void list_refusals(struct kb_arena *arena, const struct meta_verdict *ver
         if (r == NULL)
             return;
         kvorum__mirror_update_result__refusal__init(r);
-        r->has_item = r->has_error = 1;
-        r->item = (uint32_t)i;
-        r->error = verdicts[i].error;
+        KC_SET(r, item, (uint32_t)i);
+        KC_SET(r, error, verdicts[i].error);
         r->message = meta_text(arena, verdicts[i].message);
         ret->refusals[ret->n_refusals++] = r;
     }
@@ -381,7 +380,6 @@ void meta_controller_mirror_update(struct meta_controller *c, struct meta_mirror
         return;
     meta_result_clear(result);
     ret->n_refusals = 0;
-    ret->has_error = 1;
-    ret->error = v.error;
+    KC_SET(ret, error, v.error);
     ret->message = meta_text(arena, v.message);
 }

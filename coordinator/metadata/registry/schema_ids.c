@@ -10,8 +10,8 @@
 #include "proto/cluster/unpack.h"
 #include "proto/kafka/error.h"
 
-#define CLOCK_START_S INT64_C(1767225600) /* 2026-01-01 */
-enum { CLOCK_PERIOD_S = 1 << 30 };        /* a wrong clock must not use up the ids */
+constexpr int64_t CLOCK_START_S = 1767225600; /* 2026-01-01 */
+enum { CLOCK_PERIOD_S = 1 << 30 };            /* a wrong clock must not use up the ids */
 
 int32_t meta_highest_schema_id(const struct meta_image *image)
 {
@@ -44,9 +44,8 @@ static int apply_record(const struct meta_replay *replay)
 static Kc__Record record_of(Kc__SchemaIdsRecord *ids, int32_t highest, uint64_t origin)
 {
     kc__schema_ids_record__init(ids);
-    ids->has_highest = ids->has_origin = true;
-    ids->highest = highest;
-    ids->origin = origin;
+    KC_SET(ids, highest, highest);
+    KC_SET(ids, origin, origin);
     return *META_RECORD(SCHEMA_IDS, .schema_ids = ids);
 }
 

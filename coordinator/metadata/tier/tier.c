@@ -251,22 +251,19 @@ void meta_tier_record_fill(Kc__TierRecord *r, const struct kb_uuid *topic_id, in
                            const struct meta_tier *tier)
 {
     kc__tier_record__init(r);
-    r->has_topic_id = r->has_partition = r->has_sequence = 1;
-    r->topic_id = kc_uuid_field(topic_id);
-    r->partition = partition;
-    r->sequence = tier->sequence;
+    KC_SET(r, topic_id, kc_uuid_field(topic_id));
+    KC_SET(r, partition, partition);
+    KC_SET(r, sequence, tier->sequence);
     r->has_recoveries = tier->recoveries > 0;
     r->recoveries = tier->recoveries;
     if (tier->manifest == NULL)
         return;
     r->manifest = tier->manifest;
-    r->has_start_offset = r->has_end_offset = r->has_last_epoch = 1;
-    r->has_size_bytes = r->has_max_timestamp = 1;
-    r->start_offset = tier->start_offset;
-    r->end_offset = tier->end_offset;
-    r->last_epoch = tier->last_epoch;
-    r->size_bytes = tier->size_bytes;
-    r->max_timestamp = tier->max_timestamp;
+    KC_SET(r, start_offset, tier->start_offset);
+    KC_SET(r, end_offset, tier->end_offset);
+    KC_SET(r, last_epoch, tier->last_epoch);
+    KC_SET(r, size_bytes, tier->size_bytes);
+    KC_SET(r, max_timestamp, tier->max_timestamp);
     r->epochs = tier->epochs;
     r->epoch_starts = tier->epoch_starts;
     r->n_epochs = r->n_epoch_starts = tier->epochs_count;
@@ -288,8 +285,7 @@ static void emit_cleanups(const struct meta_cleanups *c, meta_emit_fn *emit, voi
 {
     for (size_t i = 0; i < c->count; i++) {
         Kc__TierCleanupRecord r = KC__TIER_CLEANUP_RECORD__INIT;
-        r.has_topic_id = 1;
-        r.topic_id = kc_uuid_field(&c->ids[i]);
+        KC_SET(&r, topic_id, kc_uuid_field(&c->ids[i]));
         emit(arg, META_RECORD(TIER_CLEANUP, .tier_cleanup = &r));
     }
 }
