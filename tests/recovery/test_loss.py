@@ -118,6 +118,7 @@ def test_one_flipped_bit_in_the_only_copy_costs_one_batch(bench, offset):
 def test_only_offsets_that_no_replica_has_are_given_up(new_cluster):
     cluster = new_cluster(3)
     admin = fill(cluster, 3, 300)
+    assert cluster.stop_nodes([cluster.broker(3)], 30)  # as the last leader, it would be waited for
     assert cluster.stop_nodes(cluster.brokers, 30)
     # Only the batch with offset 100 is corrupt everywhere. Its neighbours survive on one replica each.
     lost, *_ = [corrupt(node, "orders", 100) for node in cluster.brokers]

@@ -83,13 +83,15 @@ def test_a_wrong_high_watermark_accuses_nobody(bench, new_cluster):
     cluster.stop_nodes([node], 30)
     for other in others:
         other.start()
+    wait_until("the wait for the last leader ends", lambda: any("event=last_leader_bypassed" in n.read_log() for n in cluster.controllers), pause=0.3)
     Admin(cluster.binary, others)("produce", "orders", lines=numbers(101, 111))
     path = falsify(node, "replication-offset-checkpoint", 901)
     node.start()
     wait_until("the node rejoins", lambda: bench.healthy(cluster), pause=0.3)
     make_leader(admin, node)
     assert admin.read("orders") == numbers(0, 111)
-    assert not stray_logs(cluster)
+    admin("stray", "restore", "orders", "--as", "saved", "--yes")
+    assert admin.read("saved") == ["uncommitted"] * 50
     assert warned_of(node, path)
 
 

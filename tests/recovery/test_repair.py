@@ -65,6 +65,7 @@ def test_a_flipped_bit_in_each_replica_needs_no_operator(bench, new_cluster):
 def test_the_repair_waits_for_the_replica_with_the_good_copy(bench, new_cluster):
     cluster = new_cluster(3, {"kvorum.scrub.interval.ms": 2000})
     admin = fill(cluster, 3)
+    assert cluster.stop_nodes([cluster.broker(3)], 30)  # as the last leader, it would be waited for
     assert cluster.stop()
     running = cluster.brokers[:2]
     bad, _ = [corrupt(node, "orders", 60) for node in running]

@@ -289,7 +289,8 @@ static void take_partition(struct sim_metadata_check *c, const Kc__PartitionReco
             /* Who is elected from outside the ISR did not join: no member lives (4.5, 4.6). */
             c->joined |= p.isr & ~old->isr & ~bit_of(p.leader);
             p.shared = p.shared || old->shared;
-            p.last_leader = old->leader >= 0 ? bit_of(old->leader) : old->last_leader;
+            if (r->has_last_leader_index) /* otherwise nobody waits for it */
+                p.last_leader = old->leader >= 0 ? bit_of(old->leader) : old->last_leader;
             p.unelected = old->unelected && p.leader < 0;
             *old = p;
             return;

@@ -102,7 +102,9 @@ static void print_retention(const struct restore *r, int64_t resumes_ms)
                   "it deletes the records that have expired.\n",
                   CLI_DURATION_TEXT(r->topic->retention_pause_ms), CLI_TIME_TEXT(resumes_ms));
     else if (r->topic->has_retention_pause_ms)
-        cli_print(r->c->args->out, "Retention deletes the expired records at once.\n");
+        cli_print(r->c->args->out,
+                  "Retention deletes the expired records at once. It pauses only after you have "
+                  "finalized the upgrade: kvorum feature upgrade\n");
 }
 
 /* Prints it unless the output is JSON. */

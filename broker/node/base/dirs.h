@@ -37,7 +37,7 @@ struct node_dir {
     enum node_dir_state state;
     char *failure; /* why it has failed, for people; else NULL */
     bool full;     /* some log found no space */
-    /* It is full, and inodes instead of bytes have been short at some time since it became so. */
+    /* The directory is full, and has lacked inodes instead of bytes at some time since then. */
     bool lacks_inodes;
     bool stalled; /* full, or a sync hangs (9.4): as leaders were told */
     /* Copies wait for space in this directory (rule 9.17), as leaders were last told. */

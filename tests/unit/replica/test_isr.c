@@ -493,6 +493,24 @@ START_TEST(join__a_far_follower_does_not_hold_the_high_watermark)
 }
 END_TEST
 
+/* On a saturated link, a follower holds the HW despite its lag. */
+START_TEST(join__a_level_follower_holds_the_high_watermark_until_it_is_silent)
+{
+    lead(5);
+    toy_node_append(&t, 10, false, 1500);
+    for (int64_t round = 0; round < 3; round++) {
+        uint64_t now_ms = 2000 + 3000 * (uint64_t)round;
+        at(3, t.log.end, t.log.end, now_ms);
+        at(2, 10 + 10 * round, 10 + 10 * round, now_ms);
+        toy_node_append(&t, 10, false, now_ms + 1);
+    }
+    at(3, 50, 50, 9499);
+    ck_assert_int_eq(rep_hw(t.rep), 40);
+    tick(9500);
+    ck_assert_int_eq(rep_hw(t.rep), 50);
+}
+END_TEST
+
 /* Its last round took 700 ms, and the present one is not over. */
 START_TEST(throttled__holds_the_high_watermark_only_within_a_second)
 {
@@ -562,6 +580,7 @@ END_TEST
 UNIT_MAIN("replica isr", join__below_the_minimum_needs_the_backlog,
           join__needs_committed_records_despite_a_short_lag,
           join__a_far_follower_does_not_hold_the_high_watermark,
+          join__a_level_follower_holds_the_high_watermark_until_it_is_silent,
           throttled__holds_the_high_watermark_only_within_a_second,
           join__does_not_take_an_absence_for_a_saturated_link,
           minimum__wakes_appends_that_the_high_watermark_has_passed,

@@ -190,7 +190,7 @@ START_TEST(hw__waits_for_caught_up_joiners)
 }
 END_TEST
 
-START_TEST(hw__joiner_counts_until_it_is_silent)
+START_TEST(hw__joiner_counts_until_it_lags_a_second)
 { /* 3.1, 4.2 */
     lead(0);
     toy_image_isr(&m, 3, 0);
@@ -203,11 +203,11 @@ START_TEST(hw__joiner_counts_until_it_is_silent)
     toy_node_append(&t, 1, false, 1004);
     at(2, 11, 1005);
     ck_assert_int_eq(rep_hw(t.rep), 10);
-    rep_tick(t.rep, 2501, &t.fx);
-    toy_node_do(&t, 2501);
+    rep_tick(t.rep, 2004, &t.fx);
+    toy_node_do(&t, 2004);
     ck_assert_int_eq(rep_hw(t.rep), 10);
-    rep_tick(t.rep, 2502, &t.fx);
-    toy_node_do(&t, 2502);
+    rep_tick(t.rep, 2005, &t.fx);
+    toy_node_do(&t, 2005);
     ck_assert_int_eq(rep_hw(t.rep), 11);
 }
 END_TEST
@@ -655,7 +655,7 @@ UNIT_MAIN("replica leader", cut_off__a_request_judged_late_is_no_younger,
           hw__is_the_smallest_durable_end_of_the_isr, hw__counts_the_leaders_own_durable_end,
           stream__counts_only_what_was_sent_and_reported, hw__weak_topic_counts_written_bytes,
           hw__stands_still_below_the_minimum, hw__shrunk_isr_lets_it_move,
-          hw__waits_for_caught_up_joiners, hw__joiner_counts_until_it_is_silent,
+          hw__waits_for_caught_up_joiners, hw__joiner_counts_until_it_lags_a_second,
           fetch__checks_come_in_order, fetch__replaced_link_is_void,
           fetch__diverging_request_records_nothing, fetch__bound_is_what_is_written,
           log_start__never_falls, fetch__below_the_log_start_begins_again,
