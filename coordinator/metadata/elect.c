@@ -340,10 +340,10 @@ void meta_elect(struct meta_change *ch, struct meta_plan *plan)
     const char *why = unclean_reason(ch, plan, &id);
     if (why == NULL)
         return;
+    if (KB_MUTANT("unclean-asks-nobody"))
+        meta_elect_install(ch, plan, id, why);
     if (!KB_MUTANT("unclean-asks-nobody"))
         meta_survey_add(plan->c->survey, ch->old);
-    else
-        meta_elect_install(ch, plan, id, why);
 }
 
 /* Nobody has accepted a loss in that case, so no member may be passed over for its silence. */

@@ -103,12 +103,6 @@ static void set_report(struct node_fetcher_entry *e, bool report)
 /* ---- requests
  * -------------------------------------------------------------------------------------- */
 
-/* Rule 9.9: a full follower still needs its leader's high watermark and log start offset. */
-static bool can_decline_records(void)
-{
-    return !KB_MUTANT("full-follower-waits");
-}
-
 static bool is_crowded(const struct node_dir *d)
 {
     return d->state == NODE_DIR_ONLINE && log_dir_volume(d->store)->crowded;
@@ -118,8 +112,7 @@ static bool is_crowded(const struct node_dir *d)
 static bool must_yield(const struct node_fetcher_entry *e)
 {
     const struct node_partition *p = e->partition;
-    return is_crowded(p->dir) && can_decline_records() &&
-           node_is_added_copy(p, e->answer.high_watermark);
+    return is_crowded(p->dir) && node_is_added_copy(p, e->answer.high_watermark);
 }
 
 static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct node_fetcher_entry *e)
@@ -128,7 +121,8 @@ static Kvorum__FetchPartition *fill_partition(struct kb_arena *arena, struct nod
     struct rep_fetch_target t;
     if (!rep_fetch_position(p->rep, &t) || t.leader != e->fetcher->peer->id)
         return NULL;
-    bool without_records = ((p->dir->full || p->dir->hung) && can_decline_records()) ||
+    /* Rule 9.9: a full follower still needs its leader's high watermark and log start offset. */
+    bool without_records = ((p->dir->full || p->dir->hung) && !KB_MUTANT("full-follower-waits")) ||
                            must_yield(e);
     /* The leader sends no more records until it gets the next position. */
     size_t allowed = without_records
@@ -469,7 +463,7 @@ static bool entry_append(struct node_fetcher_entry *e)
                                         (rep_is_in_isr(p->rep) ? LOG_APPEND_LIVE : 0),
                                     &appended);
         log_space_set_copying(p->log, false);
-        if (r == LOG_APPEND_NO_SPACE && can_decline_records())
+        if (r == LOG_APPEND_NO_SPACE && !KB_MUTANT("full-follower-waits"))
             break;
         if (r == LOG_APPEND_BUSY || r == LOG_APPEND_NO_SPACE)
             return false;
