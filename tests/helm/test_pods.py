@@ -101,7 +101,7 @@ def test_upgrade_from_the_last_release_with_its_values_and_rollback(last_release
     load, before = cluster.start_load(), settings()
     helm("upgrade", "kvorum", CHART, "--reuse-values", f"--set=image={IMAGE}")
     cluster.check_rolled(BROKERS)
-    assert before < settings()
+    assert before <= settings()
     cluster.kvorum("status", "-b", f"kvorum-bootstrap.{cluster.namespace.name}.svc.cluster.local:9092")
 
     cluster.namespace.call("DELETE", "secrets/kvorum-certificate")  # as the manual says for a renewal

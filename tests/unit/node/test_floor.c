@@ -153,10 +153,10 @@ START_TEST(only_voter__stays_out_until_the_old_node_is_upgraded)
     begin_with_one_voter("12", false);
     fleet[2].level_max = META_KVORUM_FLOOR;
     fleet_start("12");
-    fleet_run_for(2 * FLEET_WAIT_MS);
+    fleet_run_for(UINT64_C(2) * FLEET_WAIT_MS);
     ck_assert(fleet_logged("event=below_floor old_node=2"));
     fleet_kill("2"); /* the node may only be restarting */
-    fleet_run_for(2 * FLEET_WAIT_MS);
+    fleet_run_for(UINT64_C(2) * FLEET_WAIT_MS);
     ck_assert(node_floor_is_below(fleet_node(1)));
     fleet[2].level_max = 0;
     fleet_start("2");
