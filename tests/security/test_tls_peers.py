@@ -20,7 +20,8 @@ PATIENT = {} if os.environ.get("STRICT_TIMES") else {"controller.quorum.fetch.ti
 
 def greet(cluster, node_id, identity):
     """What node 1 makes of a PeerHello from a blank node: "accepted", "refused" or "closed"."""
-    hello = bytes([0x08, 1, 0x18, node_id, 0x22, 16, *range(16), 0x28, 1, 0x38, 1])
+    levels = b"\x0a\x0ekvorum.version\x10\x01\x18\x7f"  # 1 to 127; without them, it would be refused as the first release
+    hello = bytes([0x08, 1, 0x18, node_id, 0x22, 16, *range(16), 0x28, 1, 0x38, 1, 0x7A, len(levels), *levels])
     message = bytes([0x1A, len(hello)]) + hello
     port = cluster.broker(1).controller_port
     try:
