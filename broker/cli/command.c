@@ -162,22 +162,12 @@ static int run_without_profile(const struct cli_command *c, const struct cli_arg
 /* Below the floor, these commands could be misunderstood, or be told less than they rely on. */
 static bool needs_floor(const struct cli_command *c)
 {
-    static const char *const names[][2] = {{"acl", "check"},
-                                           {"acl", "deny"},
-                                           {"apply"},
-                                           {"backup"},
-                                           {"client"},
-                                           {"dir"},
-                                           {"leader", "elect"},
-                                           {"log", "repair"},
-                                           {"mirror"},
-                                           {"rebalance"},
-                                           {"schema"},
-                                           {"stray"},
-                                           {"top"},
-                                           {"topic", "restore"},
-                                           {"topic", "rm"},
-                                           {"trash"}};
+    static const char *const names[][2] = {{"acl", "check"},     {"acl", "deny"},    {"apply"},
+                                           {"backup"},           {"client"},         {"dir"},
+                                           {"leader", "elect"},  {"log", "repair"},  {"mirror"},
+                                           {"node", "drain"},    {"node", "remove"}, {"rebalance"},
+                                           {"schema"},           {"stray"},          {"top"},
+                                           {"topic", "restore"}, {"topic", "rm"},    {"trash"}};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
         if (word_is(names[i][0], c->noun) && (names[i][1] == NULL || word_is(names[i][1], c->verb)))
             return true;
@@ -188,7 +178,7 @@ static bool needs_floor(const struct cli_command *c)
 int cli_command_run_online(const struct cli_command *c, struct cli_args *args)
 {
     struct cli_profile profile = {0};
-    args->needs_floor = needs_floor(c);
+    args->needs_floor = needs_floor(c) || args->access.disconnect;
     int r = cli_profile_select(args, &profile);
     if (r == CLI_OK && profile.name != NULL)
         r = run_with_profile(c, args, &profile);

@@ -58,6 +58,10 @@ def test_an_unfinalized_cluster_of_the_previous_release_keeps_a_new_node_out(ben
     said = Admin(bench.binary, [first])("status", code=None) + first.read_log()[log_size:]
     assert f"finalize it with {PREVIOUS} first" in " ".join(said.split()) and "upgrade that node" not in first.read_log()[log_size:]
     assert feature(Admin(bench.binary, others))["finalized"] == FLOOR - 1
+    for command in "status", "feature ls", "feature upgrade --yes":  # none may advise upgrading a second node
+        done = Admin(bench.binary, others).run(*command.split(), code=None)
+        said = " ".join((done.stdout + done.stderr).split())
+        assert "too low for the new release" in said and "node 2 first" not in said and "waits for node" not in said, command
     restart(bench, [first], old)
 
     restart(bench, [first], previous)
@@ -123,6 +127,8 @@ def test_the_admin_command_serves_the_floor_and_names_the_remedy_below_it(bench,
         said = admin(*command.split(), code=int(release != PREVIOUS))
         assert said.count(f"upgrade every node to {PREVIOUS}") == (release != PREVIOUS), command
     assert ("orders" in admin("topic", "ls")) == (release != PREVIOUS)
+    for command in ("node drain 1 --dry-run", "user rm app --disconnect --yes") if release != PREVIOUS else ():
+        assert f"upgrade every node to {PREVIOUS}" in admin(*command.split(), code=1), command
 
 
 def one_voter_and_a_broker(bench, old):

@@ -16,9 +16,9 @@ bool cli_is_kvorum(struct cli_client *c, struct kb_arena *arena)
     return cli_finalized_level(cli_client_versions(c, arena)) > 0;
 }
 
-static int check(const struct cli_args *args, int32_t level, bool quiet)
+static int check(int32_t level, bool quiet)
 {
-    if (!args->needs_floor || level == 0 || level >= CLI_FLOOR)
+    if (level == 0 || level >= CLI_FLOOR)
         return CLI_OK;
     if (!quiet)
         cli_error(
@@ -31,19 +31,24 @@ static int check(const struct cli_args *args, int32_t level, bool quiet)
 
 int cli_floor_check_broker(struct cli_client *c)
 {
-    if (!c->args->needs_floor)
-        return CLI_OK;
+    return c->args->needs_floor ? cli_floor_require(c) : CLI_OK;
+}
+
+int cli_floor_require(struct cli_client *c)
+{
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     const int32_t level = cli_finalized_level(cli_client_versions(c, &arena));
-    return check(c->args, level, false);
+    return check(level, false);
 }
 
 int cli_floor_check_status(const struct cli_args *args, const Kvorum__StatusResponse *s)
 {
+    if (!args->needs_floor)
+        return CLI_OK;
     for (size_t i = 0; i < s->n_features; i++) {
         if (strcmp(s->features[i]->name, "kvorum.version") == 0)
-            return check(args, s->features[i]->finalized, args->quiet);
+            return check(s->features[i]->finalized, args->quiet);
     }
     /* The first release reports no features. */
-    return check(args, s->cluster_id != NULL && s->denied == NULL ? 1 : 0, args->quiet);
+    return check(s->cluster_id != NULL && s->denied == NULL ? 1 : 0, args->quiet);
 }

@@ -126,6 +126,7 @@ enum { CLI_STUCK_AFTER_MS = 5 * 60 * 1000 };
 struct cli_ages {
     size_t unknown;   /* rows with lag for which it is not known whether they are stuck */
     bool unsupported; /* the cluster is Apache Kafka, or below the floor */
+    bool below_floor;
 };
 /* Fills lag_ms, unread_offset and stuck_ms of all rows, whose log ends must be filled. It may
  * extend the client's deadline by 1.5 s. Nothing is retried or printed. */

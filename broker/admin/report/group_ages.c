@@ -152,7 +152,9 @@ static size_t keep_supported(struct cli_client *c, struct kb_arena *arena, struc
                                         .request = &request};
     (void)cli_client_call(c, arena, calls, count);
     for (size_t i = 0; i < count; i++) {
-        if (cli_finalized_level(calls[i].response) >= CLI_FLOOR)
+        const int32_t level = cli_finalized_level(calls[i].response);
+        ret->below_floor |= level > 0 && level < CLI_FLOOR;
+        if (level >= CLI_FLOOR)
             batches[kept++] = batches[i];
         else if (calls[i].result == 0)
             ret->unsupported = true;

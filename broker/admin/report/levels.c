@@ -1,5 +1,6 @@
 #include "broker/admin/report/levels.h"
 
+#include "broker/admin/report/floor.h"
 #include "proto/base/scoped.h"
 
 /* Grows from release to release. */
@@ -34,7 +35,10 @@ bool cli_feature_at(const struct cli_cluster *c, size_t index, struct cli_featur
                                 .finalized = f->finalized,
                                 .level_min = f->level_min,
                                 .level_max = f->level_max,
-                                .blocker = f->blocker};
+                                .blocker = f->blocker,
+                                .below_floor = strcmp(f->name, "kvorum.version") == 0 &&
+                                               f->finalized < CLI_FLOOR &&
+                                               f->level_max > CLI_FLOOR};
     /* An old controller records no ranges, so the metadata may blame a node that is upgraded. */
     for (size_t i = 0; i < c->nodes_count && f->finalized < f->level_max; i++) {
         const Kvorum__StatusResponse *s = c->nodes[i].status;
@@ -124,7 +128,9 @@ void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
         if (f.finalized >= f.level_max)
             continue;
         cli_print(out, "upgrade: %s is %d. ", f.name, f.finalized);
-        if (f.blocker >= 0)
+        if (f.below_floor)
+            (void)fputs("That is too low for the new release: " CLI_FLOOR_WAYS ".\n", out);
+        else if (f.blocker >= 0)
             print_blockers(c, &f, out);
         else
             (void)fprintf(

@@ -9,7 +9,8 @@ struct cli_feature {
     int32_t finalized;
     int32_t level_min;
     int32_t level_max;
-    int32_t blocker; /* a node that keeps level_max from being finalized; -1 = none */
+    int32_t blocker;  /* a node that keeps level_max from being finalized; -1 = none */
+    bool below_floor; /* a node runs a release that cannot join the others at the finalized level */
 };
 
 /* False when there is no such feature. The first release reports none. */

@@ -1,6 +1,7 @@
 /* kvorum feature ls and kvorum feature upgrade. */
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/floor.h"
 #include "broker/admin/report/levels.h"
 
 static const char FAILURE[] = "cannot finalize";
@@ -29,7 +30,9 @@ static void print_list(const struct cli_args *args, const struct cli_cluster *c)
     for (size_t i = 0; cli_feature_at(c, i, &f); i++) {
         json_t *row = json_array_get(rows, i);
         cli_row_cell(args, row, "SUPPORTED", "%d-%d", f.level_min, f.level_max);
-        if (f.blocker >= 0)
+        if (f.below_floor)
+            cli_row_cell(args, row, "STATUS", "too low for the new release; see kvorum status");
+        else if (f.blocker >= 0)
             cli_row_cell(args, row, "STATUS", "waiting for node %d", f.blocker);
         else if (f.finalized < f.level_max && !c->changes)
             cli_row_cell(args, row, "STATUS", "waiting for a controller");
@@ -78,6 +81,11 @@ static int add_pending(const struct cli_cluster *c, struct kw_update_features_re
 {
     struct cli_feature f;
     for (size_t i = 0; i < CLI_OPERANDS_MAX && cli_feature_at(c, i, &f); i++) {
+        if (f.below_floor) {
+            cli_error("%s: level %d is too low for the new release. Either " CLI_FLOOR_WAYS,
+                      FAILURE, f.finalized);
+            return CLI_FAILED;
+        }
         if (f.blocker >= 0) {
             cli_error("%s %s=%d: upgrade and start node %d first", FAILURE, f.name, f.level_max,
                       f.blocker);

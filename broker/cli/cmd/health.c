@@ -51,8 +51,10 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
     json_auto_t *why = json_array();
     cli_node_problems(s, why);
     if (!healthy && is_running(s))
-        (void)json_array_append_new(why,
-                                    json_string("some of its replicas are not back in their ISRs"));
+        (void)json_array_append_new(
+            why, json_string(s->has_replicas_catching_up
+                                 ? "some of its replicas are not back in their ISRs"
+                                 : "its release does not report whether it is in sync"));
     if (args->json && !args->quiet) {
         cli_json_print(args, json_pack("{s:b, s:i, s:s, s:O}", "healthy", healthy, "node_id",
                                        s->node_id, "state", s->state, "reasons", why));

@@ -2,6 +2,8 @@
 #include <ctype.h>
 #include <stdlib.h>
 
+#include "broker/admin/report/floor.h"
+#include "proto/kafka/roles.h"
 #include "broker/cli/compat/acls_private.h"
 #include "proto/base/scoped.h"
 
@@ -109,7 +111,13 @@ static int add_to_resource(struct cli_client *c, struct kb_arena *arena,
             print_entry(", entry=", acl, ") already exists.\n");
         }
     }
-    if (missing.count > 0) {
+    for (size_t i = 0; r == CLI_OK && i < missing.count; i++) {
+        /* Old brokers would accept such a Deny, and ignore it. */
+        if (missing.items[i].permission == KW_ACL_DENY &&
+            kw_is_role(kw_str_view(missing.items[i].principal)))
+            r = cli_floor_require(c);
+    }
+    if (r == CLI_OK && missing.count > 0) {
         print_resource("Adding ACLs for resource `", first, "`: \n ");
         print_entries(&missing);
         (void)putchar('\n');

@@ -16,7 +16,8 @@ void node_floor_reached(struct node *n);
 /* A truncation has removed the record that raised the level. */
 void node_floor_lost(struct node *n);
 
-/* Takes every hello, also one that is refused. */
+/* Takes every hello, also one that is refused: an old node ends the handshake before either side
+ * has proved who it is. So a hello may only keep this node out, or withdraw an earlier one. */
 void node_floor_note_hello(struct node *n, const Kvorum__PeerHello *h);
 /* Whether h refuses this node for its minimum. The old release's own text misleads then, because it
  * asks to upgrade this node. */

@@ -143,10 +143,10 @@ void cli_stuck_print_groups(FILE *out, const struct cli_group *groups, size_t co
 /* Apache Kafka never knows, which is no news. */
 void cli_stuck_print_unknown(FILE *out, struct cli_ages ages)
 {
-    if (ages.unknown == 0 || ages.unsupported)
+    if (ages.unknown == 0 || (ages.unsupported && !ages.below_floor))
         return;
-    cli_print(out,
-              "It is not known whether %zu partition%s with lag %s stuck, because a leader could "
-              "not read the records in time.\n",
-              ages.unknown, CLI_PLURAL(ages.unknown), ages.unknown == 1 ? "is" : "are");
+    cli_print(out, "It is not known whether %zu partition%s with lag %s stuck, because %s.\n",
+              ages.unknown, CLI_PLURAL(ages.unknown), ages.unknown == 1 ? "is" : "are",
+              ages.below_floor ? "this cluster needs the kvorum command of its own release"
+                               : "a leader could not read the records in time");
 }
