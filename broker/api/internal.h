@@ -104,8 +104,11 @@ void api_question_init(struct api_question *q, struct node *n);
  * nothing is decided, or nothing was heard of it since the question came (50 ms at most). 0 = name
  * it. */
 uint64_t api_leader_until(const struct api_question *q, int32_t leader);
-/* Until when to wait for a topic that is being made on demand; asks for it. 0 = wait no longer. */
+/* Until when to wait for a topic that is being made on demand; asks for it. 0 = wait no longer,
+ * also if its creation was refused lately: a wait delays the connection's later requests. */
 uint64_t api_creation_until(const struct api_question *q, const char *topic);
+struct api_creations;
+void api_creations_free(struct api_creations *all); /* may be NULL */
 
 /* Ask the active controller to create a topic (initial_topics.h). spec is borrowed for the call.
  * At most one request per name is under way; nothing is reported: the image will show the topic. */

@@ -11,7 +11,7 @@ static void state_free(struct node *n)
         api_telemetry_free(n);
     if (n->api->unread != NULL)
         api_unread_free(n);
-    (void)kb_free(n->api->creations);
+    api_creations_free(n->api->creations);
     (void)kb_free(n->api->store_checker);
     (void)kb_free(n->api->topic_refusals);
     n->api = kb_free(n->api);

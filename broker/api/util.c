@@ -5,14 +5,17 @@
 #include "broker/node/quorum/freshness.h"
 #include "broker/node/quorum/quorum.h"
 #include "coordinator/metadata/disks/directory.h"
+#include "proto/base/crc32c.h"
 
 enum {
     CREATIONS_MAX = 64,
     CREATION_FORGET_MS = 100,
     REFUSAL_LOG_MS = 10000,
-    PROOF_WAIT_MS = 50,    /* a leader's sign of life */
-    CREATE_WAIT_MS = 1000, /* a topic made on demand is waited for this long */
-    CREATE_AGAIN_MS = 50,  /* its creation may have been refused: ask again */
+    REFUSALS_MAX = 100000,
+    REFUSALS_FORGET_MS = 10000, /* after the last one; librdkafka asks again every second */
+    PROOF_WAIT_MS = 50,         /* a leader's sign of life */
+    CREATE_WAIT_MS = 1000,      /* a topic made on demand is waited for this long */
+    CREATE_AGAIN_MS = 50,       /* its creation may have been refused: ask again */
 };
 
 enum kw_error api_no_partition(const struct node *n)
@@ -110,7 +113,18 @@ struct creation {
 struct api_creations {
     struct creation items[CREATIONS_MAX];
     struct kb_log_rate refusal_rate;
+    /* A set of the checksums of names that the controller has refused. A collision costs a client
+     * one retry. */
+    struct kb_map refused;
+    uint64_t refused_until_ms;
 };
+
+void api_creations_free(struct api_creations *all)
+{
+    if (all != NULL)
+        kb_map_release(&all->refused);
+    (void)kb_free(all);
+}
 
 static bool creation_begin(struct node *n, const char *topic)
 {
@@ -138,6 +152,22 @@ static void creation_end(struct node *n, const char *topic)
         if (strcmp(api_state(n)->creations->items[i].name, topic) == 0)
             api_state(n)->creations->items[i].until_ms = 0;
     }
+}
+
+static void on_refused(struct node *n, const char *topic, struct kw_str why)
+{
+    struct api_creations *all = api_state(n)->creations;
+    if (node_now(n) >= all->refused_until_ms || all->refused.count >= REFUSALS_MAX)
+        kb_map_release(&all->refused);
+    (void)kb_map_put(&all->refused, kb_crc32c(0, topic, strlen(topic)), all);
+    all->refused_until_ms = node_now(n) + REFUSALS_FORGET_MS;
+}
+
+static bool was_refused(struct node *n, const char *topic)
+{
+    const struct api_creations *all = api_state(n)->creations;
+    return node_now(n) < all->refused_until_ms &&
+           kb_map_get(&all->refused, kb_crc32c(0, topic, strlen(topic))) != NULL;
 }
 
 void api_create_topic(struct node *n, const struct node_topic_spec *spec)
@@ -207,10 +237,12 @@ uint64_t api_creation_until(const struct api_question *q, const char *topic)
     uint64_t now_ms = node_now(q->node);
     if (now_ms >= q->started_ms + CREATE_WAIT_MS)
         return 0;
-    api_create_topic(q->node,
-                     &(struct node_topic_spec){
-                         .name = topic, .partitions = -1, .replicas = -1, .creator = q->creator});
-    return now_ms + CREATE_AGAIN_MS;
+    struct node_topic_spec spec = {
+        .name = topic, .partitions = -1, .replicas = -1, .creator = q->creator};
+    /* An internal topic is refused only until enough brokers have registered. */
+    spec.refused = meta_topic_name_internal(topic) ? NULL : on_refused;
+    api_create_topic(q->node, &spec);
+    return was_refused(q->node, topic) ? 0 : now_ms + CREATE_AGAIN_MS;
 }
 
 /* ---- answers that wait

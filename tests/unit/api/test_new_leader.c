@@ -163,6 +163,38 @@ START_TEST(metadata__lists_the_topic_it_creates)
 }
 END_TEST
 
+static void expect_unknown(void *arg, const void *response)
+{
+    const struct kw_metadata_response *r = response;
+    ck_assert_int_eq(r->topics[0].error_code, KW_UNKNOWN_TOPIC_OR_PARTITION);
+}
+
+/* Later requests of the connection wait behind this one, which clients keep repeating. */
+START_TEST(metadata__does_not_wait_for_a_topic_that_was_refused)
+{
+    struct scenario s;
+    struct kw_metadata_request_topic topics[] = {{.name = KW_STR("pay_v1")},
+                                                 {.name = KW_STR("new")}};
+    struct kw_metadata_request rq = {
+        .topics = topics, .topics_count = 1, .allow_auto_topic_creation = true};
+    int32_t leader = -1;
+    scenario_start(&s, 4);
+    ck_assert_int_eq(scenario_create(&s, "pay.v1"), KW_NONE); /* the names collide */
+    for (int32_t id = 1; id <= 3; id++) {
+        call_node(&s, id)->config.auto_create_topics = true;
+        for (int round = 0; round < 15; round++) {
+            int64_t began_ms = sim_world_wall_ms(s.world);
+            ck_assert(scenario_call(&s, id, KW_API_METADATA, &rq, expect_unknown, NULL));
+            ck_assert_int_lt(sim_world_wall_ms(s.world) - began_ms, round == 0 ? 200 : 20);
+            scenario_run_for(&s, 1000);
+        }
+    }
+    rq.topics++;
+    ck_assert(scenario_call(&s, 1, KW_API_METADATA, &rq, expect_listed, &leader));
+    scenario_end(&s);
+}
+END_TEST
+
 static void expect_message(void *arg, const void *response)
 {
     const struct kw_find_coordinator_response *r = response;
@@ -229,4 +261,5 @@ UNIT_MAIN("new_leader", api_versions__detects_a_misrouted_connection,
           find_coordinator__succeeds_with_kafkas_message, request__waits_for_the_log,
           request__waits_for_the_metadata, request__wrong_client_is_not_kept_waiting,
           produce__waiting_keeps_the_order, produce__waits_no_longer_than_its_timeout,
-          produce__without_acks_outlives_its_connection, metadata__lists_the_topic_it_creates)
+          produce__without_acks_outlives_its_connection, metadata__lists_the_topic_it_creates,
+          metadata__does_not_wait_for_a_topic_that_was_refused)
