@@ -44,19 +44,22 @@ bool consumer_read_subscription(const struct group_shard *s, struct kw_bytes byt
     return true;
 }
 
-bool consumer_read_assignment(const struct group_shard *s, struct kw_bytes bytes,
-                              struct kb_arena *arena, struct consumer_set *set)
+bool consumer_read_assignment(const struct group *g, struct kw_bytes bytes, struct kb_arena *arena,
+                              struct consumer_set *set)
 {
+    /* librdkafka's sticky assignor only returns each member's own data, which it does not need. */
+    const bool needs_data = !kw_str_is(g->image->protocol, "cooperative-sticky");
     struct kw_consumer_protocol_assignment v;
     struct kw_reader rd;
     if (bytes.size == 0)
         return true;
     int16_t version = read_version(&rd, bytes);
     if (version < 0 || kw_consumer_protocol_assignment_read(&rd, version, arena, &v) < 0 ||
-        v.user_data.size > 0)
+        (v.user_data.size > 0 && needs_data))
         return false;
     for (int32_t i = 0; i < v.assigned_partitions_count; i++)
-        add_existing(s, set, v.assigned_partitions[i].topic, v.assigned_partitions[i].partitions,
+        add_existing(g->shard, set, v.assigned_partitions[i].topic,
+                     v.assigned_partitions[i].partitions,
                      v.assigned_partitions[i].partitions_count);
     consumer_set_sort(set);
     return true;

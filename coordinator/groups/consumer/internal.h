@@ -236,8 +236,8 @@ bool consumer_read_subscription(const struct group_shard *s, struct kw_bytes byt
                                 struct consumer_set *owned);
 /* False if the bytes are malformed or have user data, which only a client's assignor can produce.
  */
-bool consumer_read_assignment(const struct group_shard *s, struct kw_bytes bytes,
-                              struct kb_arena *arena, struct consumer_set *set);
+bool consumer_read_assignment(const struct group *g, struct kw_bytes bytes, struct kb_arena *arena,
+                              struct consumer_set *set);
 /* The result is in the arena, which must have no limit. */
 struct kw_bytes consumer_encode_assignment(const struct group_shard *s,
                                            const struct consumer_set *set, struct kb_arena *arena);

@@ -17,10 +17,10 @@ static bool read_partitions(const struct group_member *m, struct converted *to)
     const struct group_image_member *stored = group_image_member(m->group, m->id);
     struct consumer_current *current = &to->current;
     struct consumer_set claimed = {0};
-    bool ok = consumer_read_subscription(s, m->protocols[0].metadata, &to->arena, &to->info,
-                                         &claimed) &&
-              (stored == NULL ||
-               consumer_read_assignment(s, stored->assignment, &to->arena, &current->assigned));
+    bool ok =
+        consumer_read_subscription(s, m->protocols[0].metadata, &to->arena, &to->info, &claimed) &&
+        (stored == NULL ||
+         consumer_read_assignment(m->group, stored->assignment, &to->arena, &current->assigned));
     /* A cooperative member keeps what it had when it joined, until it sees its assignment. */
     for (size_t i = 0; i < claimed.count; i++) {
         claimed.items[i].epoch = current->epoch;
@@ -113,8 +113,13 @@ const char *consumer_upgrade(struct group *g, struct coord_now now, struct coord
 {
     const char *why = g->members != NULL ? why_no_upgrade(g) : NULL;
     int32_t epoch = g->members != NULL && group_generation(g) > 0 ? group_generation(g) : 1;
-    if (why != NULL)
+    if (why != NULL) {
+        /* librdkafka does not show the response's message. A refused member does not retry. */
+        kb_log_warn("groups",
+                    "event=group_migration_refused group=%s why=\"it has classic members, and %s\"",
+                    KB_QUOTE_BYTES(g->id.data, g->id.size), why);
         return why;
+    }
     consumer_write_epoch(g, epoch, 0, fx);
     const struct consumer_command cmd = {g->typed, now, fx};
     consumer_write_target_epoch(&cmd, epoch);

@@ -142,6 +142,22 @@ START_TEST(custom_assignor_or_policy__allows_only_an_empty_group_to_change)
 }
 END_TEST
 
+/* librdkafka's assignor of that name sends data. The name of Kafka Streams' is "stream". */
+START_TEST(assignor_with_data__may_change_only_if_it_is_cooperative_sticky)
+{
+    for (int sticky = 0; sticky < 2; sticky++) {
+        struct world *w = world_new();
+        struct member old = {.assigned = 0xf, .assignor = sticky ? "cooperative-sticky" : "stream"};
+        struct member a = {.id = "a"};
+        ck_assert_int_eq(classic_join(w, &old), KW_NONE);
+        ck_assert_int_eq(classic_sync(w, &old, "data"), KW_NONE);
+        ck_assert_int_eq(member_beat(w, &a), sticky ? KW_NONE : KW_GROUP_ID_NOT_FOUND);
+        ck_assert_uint_eq(a.assigned, 0); /* the classic member still owns all */
+        world_free(w);
+    }
+}
+END_TEST
+
 START_TEST(classic_members_alone__see_new_partitions_and_time_out)
 {
     struct world *w = world_new();
@@ -170,4 +186,5 @@ UNIT_MAIN("groups_migration", every_prefix_of_a_migration__loads_and_recovers,
           upgrade_before_sync__respects_claimed_partitions,
           static_member__changes_protocol_in_place, downgrade__waits_for_one_generation,
           custom_assignor_or_policy__allows_only_an_empty_group_to_change,
+          assignor_with_data__may_change_only_if_it_is_cooperative_sticky,
           classic_members_alone__see_new_partitions_and_time_out)
