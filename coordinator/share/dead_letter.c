@@ -1,12 +1,14 @@
 #include "coordinator/share/dead_letter.h"
 
 #include <stdio.h>
+#include <string.h>
 
+#include "proto/base/mem.h"
 #include "proto/kafka/batch.h"
 
 enum {
     HEADERS = 6,
-    FRAMING_BYTES = 48,             /* at most: the lengths and deltas of one letter */
+    FRAMING_BYTES = 52,             /* at most: the lengths and deltas of one letter */
     BATCH_BYTES = 1 << 20,          /* only a single letter makes a batch larger */
     UNPACKED_BYTES_MAX = 128 << 20, /* of a source batch; records beyond it are not copied */
 };
@@ -23,10 +25,30 @@ static struct kw_bytes text_bytes(const char *text)
     return kw_bytes_of(text, strlen(text));
 }
 
+/* The record's own headers, followed by these. An earlier letter's are left out, so that a job
+ * which is replayed and fails again does not collect them. The caller frees the result. */
+static struct kw_record_header *join_headers(const struct kw_record *record,
+                                             const struct kw_record_header errors[static HEADERS],
+                                             int32_t *ret_count)
+{
+    static constexpr char prefix[] = "__dlq.errors.";
+    auto all = kb_new_array(struct kw_record_header, (size_t)record->header_count + HEADERS);
+    struct kw_reader rd;
+    int32_t count = 0;
+    kw_reader_init(&rd, record->headers.data, (size_t)record->headers.size);
+    for (int32_t i = 0; i < record->header_count && kw_record_header_next(&rd, &all[count]) == 0;
+         i++) {
+        const struct kw_str key = all[count].key;
+        count += (size_t)key.size < strlen(prefix) || memcmp(key.data, prefix, strlen(prefix)) != 0;
+    }
+    memcpy(all + count, errors, HEADERS * sizeof(errors[0]));
+    *ret_count = count + HEADERS;
+    return all;
+}
+
 /* record may be NULL. False if the letter must wait for the next batch. */
 static bool encode(struct build *b, const struct share_range *r, const struct kw_record *record)
 {
-    static const struct kw_bytes null;
     struct share_dead_letters *d = b->d;
     char partition[12];
     char offset[24];
@@ -49,13 +71,20 @@ static bool encode(struct build *b, const struct share_range *r, const struct kw
     for (size_t i = 0; i < HEADERS; i++)
         bytes += (size_t)headers[i].key.size + (size_t)headers[i].value.size;
     if (record != NULL)
-        bytes += (size_t)record->key.size + (size_t)record->value.size;
+        bytes += (size_t)record->key.size + (size_t)record->value.size +
+                 (size_t)record->headers.size;
     if ((bytes > d->bytes_max || bytes > BATCH_BYTES) && kw_batch_builder_count(&b->batch) > 0)
         return false;
     bool copies = record != NULL && bytes <= d->bytes_max;
     d->uncopied += !copies && d->source != NULL;
-    return kw_batch_builder_add_headers(&b->batch, d->timestamp_ms, copies ? record->key : null,
-                                        copies ? record->value : null, headers, HEADERS) == 0;
+    static const struct kw_record nothing;
+    const struct kw_record *from = copies ? record : &nothing;
+    int32_t count = 0;
+    struct kw_record_header *all = join_headers(from, headers, &count);
+    int added = kw_batch_builder_add_headers(&b->batch, d->timestamp_ms, from->key, from->value,
+                                             all, count);
+    (void)kb_free(all);
+    return added == 0;
 }
 
 static void add_next(struct build *b, const struct kw_record *record)

@@ -12,8 +12,8 @@ struct share_dead_letters {
     const char *topic;
     int32_t partition;
     struct share_ranges offsets; /* from share_partition_dead_letters; not empty */
-    /* To copy keys and values: what a read at the first offset returned, in memory. Otherwise
-     * NULL. */
+    /* To copy keys, values and headers: what a read at the first offset returned, in memory.
+     * Otherwise NULL. */
     const struct kb_chain *source;
     int64_t log_start_offset;
     int64_t timestamp_ms;

@@ -126,7 +126,11 @@ static void take_high_watermarks(struct node_share_admin_call *c, const Kvorum__
         struct node_share_offset *o = find_offset(c, r->items[i]);
         if (o == NULL || o->start_offset < 0 || r->items[i]->offset < 0)
             continue;
-        int64_t lag = r->items[i]->offset - o->start_offset - c->details[o - c->items].finished;
+        /* The coordinator counts acknowledged records, and the leader deleted ones. */
+        int64_t finished = c->details[o - c->items].finished;
+        if (finished < r->items[i]->finished)
+            finished = r->items[i]->finished;
+        int64_t lag = r->items[i]->offset - o->start_offset - finished;
         o->lag = lag > 0 ? lag : 0;
         if (r->items[i]->idle_ms == 0 && o->idle_ms > 0)
             o->idle_ms = 0;

@@ -121,6 +121,9 @@ static void serve_high_watermarks(struct node *n, const Kvorum__ShareRequest *q,
             continue;
         Kvorum__ShareItem *result = share_items_add(&results, &key, (struct kb_view){0});
         result->offset = offset;
+        /* The group's start offset passes deleted records only at its next fetch. */
+        if (q->items[i]->offset >= 0 && q->items[i]->offset < node_partition_log_start(p))
+            KC_SET(result, finished, node_partition_log_start(p) - q->items[i]->offset);
         add_activity(g != NULL ? node_share_partition_find(g, &key) : NULL, result);
     }
     node_share_respond(n, reply, KW_NONE, &results);

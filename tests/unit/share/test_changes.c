@@ -64,6 +64,7 @@ START_TEST(added_partitions__are_read_from_their_start)
     struct kw_delete_records_request_topic topic = {KW_STR(ORDERS), &partition, 1};
     (void)producer_call(&admin, LEADER, KW_API_DELETE_RECORDS, 1,
                         &(struct kw_delete_records_request){&topic, 1, .timeout_ms = 1000});
+    ck_assert_str_eq(summary(), "1+0 2+0 0+2");
     ck_assert_str_eq(fetch(&eve), "1-2:1");
     queue_end();
 }
