@@ -185,6 +185,7 @@ node_lib = static_library('node', files(
     'upkeep/repair_serve.c',
     'upkeep/restored_replicas.c',
     'upkeep/retention.c',
+    'upkeep/presence.c',
     'upkeep/savepoints.c',
     'upkeep/scrub.c',
     'upkeep/trim.c',

@@ -182,6 +182,8 @@ struct log {
     uint32_t aborted_removals;
     struct log_corruption corrupt;
     struct log_saves saves;
+    bool lacks_segment; /* presence.c */
+    int64_t lacking_base_offset;
     struct kb_buf producers_below; /* of a reset under way: what its files get */
 
     LIST_HEAD(, log_work) works;

@@ -76,6 +76,7 @@ log_lib = static_library('log', files(
     'restore.c',
     'rewrite.c', 'spool.c',
     'roll.c',
+    'presence.c',
     'save.c',
     'scrub.c',
     'space.c',

@@ -126,7 +126,8 @@ def test_without_settings_any_user_starts_and_advertises_localhost():
 def test_a_script_can_start_the_broker_in_the_background():
     script = """
         kafka-server-start.sh -daemon /opt/kafka/config/server.properties --override log.dirs=/var/lib/kafka >&2
-        cub kafka-ready -b localhost:9092 1 60
+        echo client.id=setup >/tmp/connection.properties
+        cub kafka-ready -c /tmp/connection.properties -b localhost:9092 1 60
         grep node.id /var/lib/kafka/meta.properties
     """
     assert output("docker", "run", "--rm", COMPAT_IMAGE, "sh", "-ec", script) == "node.id=1\n"

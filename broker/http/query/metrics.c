@@ -262,7 +262,8 @@ static void print_counters(FILE *out, const Kvorum__StatusResponse *s)
 
 static void print_failing_work(FILE *out, const Kvorum__StatusResponse *s)
 {
-    static const char *const works[] = {"compaction", "retention", "savepoint", "scrub", "upload"};
+    static const char *const works[] = {"compaction", "retention", "savepoint",
+                                        "scrub",      "segments",  "upload"};
     static const char name[] = "kvorum_background_work_failing";
     http_metric_family(out, name, "gauge", "1 if this work keeps failing on a local replica.");
     for (size_t i = 0; i < sizeof(works) / sizeof(works[0]); i++) {

@@ -33,6 +33,10 @@ static const struct {
     [UPKEEP_SCRUB] = {KC_NOTICE_FAILING "scrub", "the scrub",
                       "Corruption may go unnoticed. Check the limits of open files and memory.",
                       NODE_NOTICE_WARNING},
+    [UPKEEP_PRESENCE] = {KC_NOTICE_FAILING "segments", "the check of segment files",
+                         "This broker loses that file's records when it restarts. Before that, "
+                         "give the partition another in-sync replica.",
+                         NODE_NOTICE_PROBLEM},
 };
 
 static void update_notice(struct node *n, enum upkeep_work work)

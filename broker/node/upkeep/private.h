@@ -10,6 +10,7 @@ enum upkeep_work {
     UPKEEP_RETENTION,
     UPKEEP_SAVEPOINT,
     UPKEEP_SCRUB,
+    UPKEEP_PRESENCE,
     UPKEEP_WORKS_
 };
 
@@ -44,6 +45,7 @@ struct upkeep_replica {
         bool unreported;              /* the outcome of the last save has not been reported */
         uint64_t idle_ms, overdue_ms; /* from when the log counts as such */
     } savepoints;
+    int64_t presence_end_offset;                    /* at the last check */
     struct upkeep_failure *failures[UPKEEP_WORKS_]; /* NULL after a success */
     /* The last scrub round that has read this replica. */
     uint32_t scrub_round;
@@ -66,6 +68,7 @@ struct node_upkeep {
 void node_retention_start(struct node_upkeep *u);
 void node_compaction_start(struct node_upkeep *u);
 void node_savepoints_start(struct node_upkeep *u);
+void node_presence_start(struct node_upkeep *u);
 void node_scrub_start(struct node_upkeep *u);
 void node_repairs_start(struct node_upkeep *u);
 

@@ -8,6 +8,7 @@ void node_upkeep_init(struct node *n)
     node_retention_start(n->upkeep);
     node_compaction_start(n->upkeep);
     node_savepoints_start(n->upkeep);
+    node_presence_start(n->upkeep);
     node_scrub_start(n->upkeep);
     node_repairs_start(n->upkeep);
 }

@@ -36,21 +36,27 @@ static char *printable(const char *name)
 
 /* ---- the owner ---- */
 
+/* Segments and checkpoints are the data of a broker. Other files, such as a script's notes, are
+ * never read or removed. */
+static bool is_log_file(const char *name)
+{
+    return strspn(name, "0123456789") == strlen("00000000000000000000") ||
+           ends_with(name, "-checkpoint") || ends_with(name, ".checkpoint");
+}
+
 /* What file systems, storage appliances and operators put on a volume that holds no data yet. */
 static bool is_neutral(const char *name, enum kb_fs_type type)
 {
     static const char *const names[] = {"lost+found",   "System Volume Information",
                                         "$RECYCLE.BIN", "@eaDir",
                                         "#recycle",     "#snapshot",
-                                        "~snapshot",    "aquota.user",
-                                        "aquota.group"};
+                                        "~snapshot"};
     for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
         if (strcmp(name, names[i]) == 0)
             return true;
     if (name[0] == '.')
         return true;
-    return type == KB_FS_FILE && (starts_with(name, "kvorum") || starts_with(name, "server.") ||
-                                  starts_with(name, "README") || ends_with(name, ".properties"));
+    return type == KB_FS_FILE && (starts_with(name, "kvorum") || !is_log_file(name));
 }
 
 static int reject_entry(void *arg, const char *name, enum kb_fs_type type)

@@ -116,10 +116,13 @@ START_TEST(start__refuses_directories_of_other_programs)
          "Apache Kafka"},
         {"data/meta.properties", "#\nbroker.id=1\nversion=0\ncluster.id=zk\n", "Apache Kafka"},
         {"data/recovery-point-offset-checkpoint", "0\n0\n", "Apache Kafka"},
-        {"data/PG_VERSION", "16\n", "PG_VERSION"},
+        {"data/00000000000000000000.log", "x", "00000000000000000000.log"},
+        {"data/log-start-offset-checkpoint", "0\n0\n", "log-start-offset-checkpoint"},
+        {"data/bootstrap.checkpoint", "x", "bootstrap.checkpoint"},
+        {"data/orders-0/00000000000000000000.log", "x", "orders-0"},
         {"data/version-2/log.1", "ZKLG", "version-2"},
         {"data/do-not-delete/notes", "mine", "do-not-delete"},
-        {"data/\033[2J\n", "", "\"?[2J?\""},
+        {"data/\033[2J\n/x", "", "\"?[2J?\""},
     };
     for (size_t i = 0; i < COUNT(cases); i++) {
         enter();
@@ -138,6 +141,7 @@ START_TEST(start__accepts_a_new_volume_and_its_own_directory)
     put("data/lost+found/#12", "x");
     put("data/.snapshot/hourly", "x");
     put("data/server.properties", "x");
+    put("data/clusterID", "x");           /* DataHub's Compose file saves it there */
     put("data/kvorum.state.tmp", "vers"); /* a crash during the first start */
     ck_assert_int_eq(start(), 0);
     put("data/t-0/partition.metadata", METADATA);

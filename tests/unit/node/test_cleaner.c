@@ -438,6 +438,25 @@ START_TEST(savepoint__that_keeps_failing_is_a_notice_until_it_succeeds)
 }
 END_TEST
 
+START_TEST(segment__that_another_program_deleted_is_a_notice)
+{
+    struct scenario s;
+    scenario_start_nodes(&s, 716, 1);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    ck_assert_int_eq(produce(&s, "orders"), KW_NONE);
+    scenario_run_for(&s, 120000);
+    ck_assert_uint_eq(count_failing(n), 0);
+    ck_assert_int_eq(produce(&s, "orders"), KW_NONE);
+    scenario_run_for(&s, 5000);
+    ck_assert_int_eq(sim_disk_remove(sim_host_disk(sim_cluster_host(s.cluster, 0)), SCENARIO_LOG),
+                     0);
+    scenario_run_for(&s, 120000);
+    ck_assert_uint_eq(count_failing(n), 1);
+    ck_assert_str_eq(n->notices->key, KC_NOTICE_FAILING "segments");
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(scrub__failures_that_are_few_or_brief_are_no_notice)
 {
     struct scenario s;
@@ -459,6 +478,7 @@ END_TEST
 
 UNIT_MAIN("node_cleaner", savepoint__that_keeps_failing_is_a_notice_until_it_succeeds,
           removal__that_keeps_failing_is_a_notice_until_it_succeeds,
+          segment__that_another_program_deleted_is_a_notice,
           scrub__failures_that_are_few_or_brief_are_no_notice,
           segment__jitter_is_another_one_for_each_log, compaction__comes_before_the_maximal_lag,
           retention__goes_on_until_all_that_is_old_is_gone,
