@@ -79,6 +79,19 @@ static bool refuse_outdated_repeat(struct node_request *rq, struct meta_result *
     return true;
 }
 
+/* Rule 4.16. The request ends when a fifth of its time is left, so that a move which is decided
+ * just before can still be committed and reported. */
+static void await_handover(struct node_request *rq)
+{
+    const uint64_t now_ms = node_now(rq->node);
+    if (4 * node_request_time_left_ms(rq) > now_ms - rq->received_us / 1000)
+        node_request_postpone(rq, now_ms + NODE_TICK_MS);
+    else
+        node_request_fail(rq, KW_REQUEST_TIMED_OUT,
+                          "nothing was changed, because in-sync followers are still copying the "
+                          "leader's latest records. Allow 10 s for that");
+}
+
 void api_admin_submit(struct node_request *rq, int handled, struct meta_result *result, void *resp)
 {
     if (handled < 0) {
@@ -86,9 +99,9 @@ void api_admin_submit(struct node_request *rq, int handled, struct meta_result *
         node_request_reject_no_memory(rq);
         return;
     }
-    if (result->deferred_moves > 0) { /* rule 4.16 */
+    if (result->deferred_moves > 0) {
         meta_result_release(result);
-        node_request_postpone(rq, node_now(rq->node) + NODE_TICK_MS);
+        await_handover(rq);
         return;
     }
     if (refuse_outdated_repeat(rq, result))

@@ -57,7 +57,8 @@ void api_sync_group(struct node_request *rq)
     else if (g != NULL)
         coord_group_sync(g, rq, req);
     else if (!coord_wait_for_load(rq, &coord_groups, req->group_id, error))
-        fail_sync(rq, error);
+        /* Java's client throws if SyncGroup reports a load, and joins again after a rebalance. */
+        fail_sync(rq, error == KW_COORDINATOR_LOAD_IN_PROGRESS ? KW_REBALANCE_IN_PROGRESS : error);
 }
 
 static void fail_heartbeat(struct node_request *rq, enum kw_error error)

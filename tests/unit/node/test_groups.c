@@ -330,6 +330,28 @@ static void read_join_error(void *arg, const void *response)
     *(int *)arg = r != NULL ? r->error_code : -2;
 }
 
+static void read_sync_error(void *arg, const void *response)
+{
+    const struct kw_sync_group_response *r = response;
+    *(int *)arg = r != NULL ? r->error_code : -2;
+}
+
+/* Java's consumer throws if it gets COORDINATOR_LOAD_IN_PROGRESS for this request. */
+START_TEST(loading__for_long_makes_a_syncing_member_join_again)
+{
+    struct scenario s;
+    struct kw_sync_group_request rq = {.group_id = KW_STR("g"),
+                                       .member_id = KW_STR("m"),
+                                       .protocol_type = KW_STR("consumer"),
+                                       .protocol_name = KW_STR("range")};
+    int error = -1;
+    scenario_ask(&s, start_slow_load(&s, 6000000), KW_API_SYNC_GROUP, &rq, read_sync_error, &error);
+    scenario_run_for(&s, 5500);
+    ck_assert_int_eq(error, KW_REBALANCE_IN_PROGRESS);
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(loading__for_seconds_fails_no_join)
 {
     struct scenario s;
@@ -773,6 +795,6 @@ UNIT_MAIN("node_groups", offsets_topic__is_made_anew_when_deleted, offsets_topic
           fetch__of_many_groups, takeover__after_a_clock_jump_expires_nothing,
           start__believes_no_clock_that_jumps_afterwards, commit__that_does_not_end_is_answered,
           readers__wait_for_what_they_saw, loading__is_waited_for_at_no_growing_cost,
-          loading__for_seconds_fails_no_join, full_disks__cost_no_shard,
-          topic_deleted__waits_until_it_can_be_appended,
+          loading__for_long_makes_a_syncing_member_join_again, loading__for_seconds_fails_no_join,
+          full_disks__cost_no_shard, topic_deleted__waits_until_it_can_be_appended,
           start__with_a_clock_that_is_set_right_expires_nothing)

@@ -7,7 +7,9 @@ enum { WAIT_MS = 1000, COMMIT_MS = 100, STOP_MS = 3000 /* in the simulator */ };
 
 static struct scenario s;
 static int32_t leader, successor;
-static uint64_t return_delay_s; /* 0: leaders do not return by themselves */
+static int32_t timeout_ms = 5000; /* of elections and reassignments */
+static int outcome;               /* the error of the last one */
+static uint64_t return_delay_s;   /* 0: leaders do not return by themselves */
 
 static void adjust(uint32_t node, struct node_config *config)
 {
@@ -32,8 +34,16 @@ static const struct meta_partition *partition(void)
     return meta_image_topic(n->image, "orders")->partitions[0];
 }
 
-static void ignore(void *arg, const void *response)
+static void on_reassigned(void *arg, const void *response)
 {
+    const struct kw_alter_partition_reassignments_response *rs = response;
+    outcome = rs != NULL ? rs->error_code : -1;
+}
+
+static void on_elected(void *arg, const void *response)
+{
+    const struct kw_elect_leaders_response *rs = response;
+    outcome = rs != NULL ? rs->error_code : -1;
 }
 
 static bool leader_has_moved(void *arg)
@@ -47,17 +57,18 @@ static void reassign(int32_t *replicas, int32_t count)
     p.replicas = replicas;
     struct kw_alter_partition_reassignments_request_topic topic = {
         .name = KW_STR("orders"), .partitions = &p, .partitions_count = 1};
-    struct kw_alter_partition_reassignments_request rq = {.timeout_ms = 5000,
+    struct kw_alter_partition_reassignments_request rq = {.timeout_ms = timeout_ms,
                                                           .allow_replication_factor_change = true,
                                                           .topics = &topic,
                                                           .topics_count = 1};
-    scenario_ask(&s, SIM_ANY_BROKER, KW_API_ALTER_PARTITION_REASSIGNMENTS, &rq, ignore, NULL);
+    scenario_ask(&s, SIM_ANY_BROKER, KW_API_ALTER_PARTITION_REASSIGNMENTS, &rq, on_reassigned,
+                 NULL);
 }
 
 static void elect(void)
 {
-    struct kw_elect_leaders_request rq = {.topic_partitions_count = -1, .timeout_ms = 5000};
-    scenario_ask(&s, controller_id(), KW_API_ELECT_LEADERS, &rq, ignore, NULL);
+    struct kw_elect_leaders_request rq = {.topic_partitions_count = -1, .timeout_ms = timeout_ms};
+    scenario_ask(&s, controller_id(), KW_API_ELECT_LEADERS, &rq, on_elected, NULL);
 }
 
 static void on_produced(void *arg, const void *response)
@@ -195,12 +206,26 @@ START_TEST(move__waits_for_a_follower_that_keeps_copying)
 }
 END_TEST
 
-/* The requests allow 5 s, which is less than the longest wait. */
 START_TEST(move__happens_in_time_although_a_follower_still_copies)
 {
+    timeout_ms = 10000;
     for (int kind = 1; kind < 3; kind++) {
         move_on_slow_link(kind, 20000);
         ck_assert(sim_world_run_until(s.world, leader_has_moved, NULL, 7500));
+        scenario_end(&s);
+    }
+    timeout_ms = 5000;
+}
+END_TEST
+
+/* The requests allow 5 s, which is less than the longest wait. */
+START_TEST(move__that_reports_a_timeout_does_not_happen)
+{
+    for (int kind = 1; kind < 3; kind++) {
+        move_on_slow_link(kind, 20000);
+        ck_assert(!sim_world_run_until(s.world, leader_has_moved, NULL, 20000));
+        ck_assert_int_eq(outcome, KW_REQUEST_TIMED_OUT);
+        ck_assert_uint_eq(partition()->replicas_count, 3);
         scenario_end(&s);
     }
 }
@@ -328,4 +353,4 @@ UNIT_MAIN("node_handover", return__is_not_forced_and_its_retries_hold_up_no_writ
           move__happens_in_time_although_a_follower_still_copies,
           stop__lets_a_fetch_wait_while_it_awaits_a_follower,
           stop__moves_its_leaders_in_time_although_a_follower_still_copies,
-          failover__does_not_wait_for_a_handover)
+          move__that_reports_a_timeout_does_not_happen, failover__does_not_wait_for_a_handover)
