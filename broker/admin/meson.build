@@ -82,6 +82,7 @@ admin_lib = static_library('admin', files(
     'util/options.c',
     'util/parse.c',
     'util/progress.c',
+    'util/record_json.c',
     'util/record_reader.c',
     'util/table.c',
     'util/text.c',

@@ -64,6 +64,27 @@ def test_keys_tombstones_versions_messages_and_references(registry):
     assert (last["key_schema_id"], last["key_decoded"], {k: v for k, v in last.items() if "value" in k}) == (key, "a", {"value": None})
 
 
+def test_records_are_copied_by_their_schema(registry):
+    """Other subjects stand in for the registry of another cluster, where the schemas have other ids."""
+    fields = [{"name": "id", "type": "long"}, {"name": "value_decoded", "type": "string"}]
+    text = '{"id":9007199254740993,"value_decoded":"\\",:{"}'
+    registry.register("live-value", record(*fields))
+    registry.register("live-key", '"long"')
+    key, value = registry.register("staging-key", '["null","long"]'), registry.register("staging-value", record(*fields) | {"doc": "copy"})
+    registry.admin("produce", "live", "--schema", "live-value", "--schema-key", "live-key", "--key", "9007199254740995", "--value", text, "--header", "trace=1")
+    line = registry.admin("consume", "live", "-e", "--decode", "-o", "jsonl").strip()
+    # Newer serializers put the id into a header.
+    lines = [line.replace('"headers":[', '"headers":[{"key":"__value_schema_id","value":"old"},'), '{ "key" : "1" , "value" : null }']
+    copy = "produce", "staging", "-p", "0", "--input", "jsonl", "--schema", "staging-value", "--schema-key", "staging-key"
+    assert "warning" not in registry.admin.run(*copy, lines=lines).stderr
+    assert registry.admin.read("staging", "--decode", form=r"%k %v %h\n") == [f"9007199254740995 {text} trace=1", "1  "]
+    assert [read(registry, "staging")[0][f"{field}_schema_id"] for field in ("key", "value")] == [key, value]
+    assert "Add --decode" in registry.admin(*copy, lines=registry.admin("consume", "live", "-e", "-o", "jsonl").splitlines(), code=1)
+    said = registry.admin.run("produce", "raw", "--input", "jsonl", lines=[line, line]).stderr
+    assert said.count("keep their schema ids") == 1
+    assert [stored(r) for r in read(registry, "raw")] == [stored(json.loads(line))] * 2
+
+
 def test_mistakes_send_nothing(registry):
     registry.register("strict", AVRO)
     registry.register("messages", PROTOBUF, "PROTOBUF")

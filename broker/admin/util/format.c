@@ -3,9 +3,7 @@
 
 #include <stdlib.h>
 
-#include "proto/base/base64.h"
-
-enum { VERBS_MAX = 256, HEADERS_MAX = 10000 };
+enum { VERBS_MAX = 256 };
 
 /* Text, then a verb (0 at the end). */
 struct piece {
@@ -155,67 +153,4 @@ void cli_format_print(const struct cli_format *f, const char *topic, int32_t par
             break;
         }
     }
-}
-
-/* ---- JSON --------------------------------------------------------------------------------------
- */
-
-/* o[name] = text, or o[name_base64] for bytes that are no UTF-8. */
-static void set_bytes(json_t *o, const char *name, struct kw_bytes b)
-{
-    if (b.data == NULL) {
-        (void)json_object_set_new(o, name, json_null());
-        return;
-    }
-    json_t *text = json_stringn((const char *)b.data, (size_t)b.size);
-    if (text != NULL) {
-        (void)json_object_set_new(o, name, text);
-        return;
-    }
-    struct kb_buf coded = {0};
-    char *other = kb_asprintf("%s_base64", name);
-    kb_base64_encode(KB_BASE64, kw_bytes_view(b), &coded);
-    (void)json_object_set_new(o, other, json_stringn((const char *)coded.data, coded.size));
-    (void)kb_free(other);
-    kb_buf_release(&coded);
-}
-
-static json_t *headers_json(const struct kw_record *record)
-{
-    json_t *list = json_array();
-    struct kw_reader rd;
-    struct kw_record_header h;
-    kw_reader_init(&rd, record->headers.data, (size_t)record->headers.size);
-    for (int32_t i = 0; i < record->header_count && i < HEADERS_MAX; i++) {
-        if (kw_record_header_next(&rd, &h) < 0)
-            break;
-        json_t *o = json_object();
-        set_bytes(o, "key", kw_bytes_of(h.key.data, (size_t)h.key.size));
-        set_bytes(o, "value", h.value);
-        (void)json_array_append_new(list, o);
-    }
-    return list;
-}
-
-json_t *cli_record_json(const char *topic, int32_t partition, const struct kw_record *record)
-{
-    json_t *o = json_pack("{s:i, s:s, s:i, s:I, s:I}", "schema_version", CLI_SCHEMA_VERSION,
-                          "topic", topic, "partition", (int)partition, "offset",
-                          (json_int_t)record->offset, "timestamp", (json_int_t)record->timestamp);
-    set_bytes(o, "key", record->key);
-    set_bytes(o, "value", record->value);
-    (void)json_object_set_new(o, "headers", headers_json(record));
-    if (record->header_count > HEADERS_MAX)
-        (void)json_object_set_new(o, "headers_omitted",
-                                  json_integer(record->header_count - HEADERS_MAX));
-    return o;
-}
-
-void cli_record_json_print(const char *topic, int32_t partition, const struct kw_record *record,
-                           FILE *out)
-{
-    json_t *o = cli_record_json(topic, partition, record);
-    (void)json_dumpf(o, out, JSON_COMPACT);
-    (void)fputc('\n', out);
-    json_decref(o);
 }

@@ -20,6 +20,9 @@ void cli_format_print(const struct cli_format *f, const char *topic, int32_t par
 /* One object on one line. Bytes that are no UTF-8 are given in base64, under NAME_base64. */
 void cli_record_json_print(const char *topic, int32_t partition, const struct kw_record *record,
                            FILE *out);
+/* Appends the same without its closing brace, so that the caller can add members. */
+void cli_record_json_begin(const char *topic, int32_t partition, const struct kw_record *record,
+                           struct kb_buf *out);
 /* The same as a new object. */
 json_t *cli_record_json(const char *topic, int32_t partition, const struct kw_record *record);
 

@@ -129,6 +129,41 @@ bool cli_record_read(struct cli_record_reader *r, struct kb_view line)
            read_headers(r, json_object_get(o, "headers"));
 }
 
+/* Parses the value after the next of these characters, and narrows *rest to what follows it. */
+static json_t *next_value(struct kb_view *rest, const char *separators, struct kw_bytes *ret_text)
+{
+    json_error_t end;
+    while (rest->size > 0 && strchr(separators, *rest->data) == NULL)
+        *rest = kb_view_of(rest->data + 1, rest->size - 1);
+    if (rest->size == 0)
+        return NULL;
+    const char *text = (const char *)rest->data + 1;
+    json_t *value = json_loadb(
+        text, rest->size - 1,
+        JSON_DECODE_ANY | JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, &end);
+    *ret_text = kw_bytes_of(text, (size_t)end.position);
+    *rest = kb_view_of(text + end.position, rest->size - 1 - (size_t)end.position);
+    return value;
+}
+
+struct kw_bytes cli_record_member_text(struct kb_view line, const char *name)
+{
+    for (;;) {
+        struct kw_bytes text;
+        json_auto_t *key = next_value(&line, "{,", &text);
+        json_auto_t *value = json_is_string(key) ? next_value(&line, ":", &text) : NULL;
+        if (value == NULL)
+            return (struct kw_bytes){0};
+        if (strcmp(json_string_value(key), name) == 0)
+            return text;
+    }
+}
+
+bool cli_record_has(const struct cli_record_reader *r, const char *name)
+{
+    return json_object_get(r->object_, name) != NULL;
+}
+
 void cli_record_reader_release(struct cli_record_reader *r)
 {
     json_decref(r->object_);

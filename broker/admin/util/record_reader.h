@@ -19,6 +19,11 @@ enum { CLI_RECORD_ABSENT = -2 }; /* -1 is a valid timestamp */
 
 /* False, with the reason in r->error, if the line is not one whole record. */
 bool cli_record_read(struct cli_record_reader *r, struct kb_view line);
+/* The exact text of a member in the line that was just read, which it borrows. Null if the line has
+ * no such member. */
+struct kw_bytes cli_record_member_text(struct kb_view line, const char *name);
+/* Whether the line that was just read has this member. */
+bool cli_record_has(const struct cli_record_reader *r, const char *name);
 void cli_record_reader_release(struct cli_record_reader *r);
 
 #endif

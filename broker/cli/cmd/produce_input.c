@@ -14,7 +14,7 @@ struct keys {
     uint64_t missing;        /* lines without the separator */
     struct cli_record_reader reader;
     struct cli_origins origins;
-    bool told_of_tombstones;
+    bool told_of_tombstones, told_of_schema_ids;
 };
 
 static void set_key(const char *key, struct cli_input_record *record)
@@ -71,6 +71,38 @@ static void place(struct keys *k, uint64_t number, struct cli_input_record *reco
               number);
 }
 
+/* For --schema, replaces the field with the JSON to encode, and removes the header with its old id.
+ * False: the line has only its encoded bytes. */
+static bool take_decoded(struct keys *k, struct kb_view line, bool key)
+{
+    struct cli_record_reader *r = &k->reader;
+    struct kw_bytes *field = key ? &r->key : &r->value;
+    const bool encodes = (key ? k->args->records.key_schema : k->args->records.schema) != NULL;
+    bool has_id = cli_record_has(r, key ? "key_schema_id" : "value_schema_id");
+    size_t kept = 0;
+    for (size_t i = 0; i < r->headers_count; i++) {
+        const bool is_id = kw_str_is(r->headers[i].key,
+                                     key ? "__key_schema_id" : "__value_schema_id");
+        has_id |= is_id;
+        if (!is_id || !encodes)
+            r->headers[kept++] = r->headers[i];
+    }
+    r->headers_count = kept;
+    if (!encodes && has_id && !k->told_of_schema_ids && !k->args->quiet) {
+        k->told_of_schema_ids = true;
+        cli_error("warning: the records keep their schema ids, which mean other schemas in another "
+                  "registry. To encode them with this cluster's, add %s SUBJECT",
+                  key ? "--schema-key" : "--schema");
+    }
+    if (!encodes || field->data == NULL)
+        return true;
+    const struct kw_bytes decoded = cli_record_member_text(line,
+                                                           key ? "key_decoded" : "value_decoded");
+    if (decoded.data != NULL)
+        *field = decoded;
+    return decoded.data != NULL || field->size == 0 || field->data[0] != '\0';
+}
+
 static bool read_json(void *arg, uint64_t number, struct cli_input_record *record)
 {
     struct keys *k = arg;
@@ -85,6 +117,10 @@ static bool read_json(void *arg, uint64_t number, struct cli_input_record *recor
         why = "it has no \"timestamp\" in milliseconds";
     else if (o->tombstone && r->key.data == NULL)
         why = "it has no \"key\"";
+    else if (o->fixed_key == NULL && !take_decoded(k, kw_bytes_view(record->value), true))
+        why = "it has no \"key_decoded\" for --schema-key. Add --decode to consume";
+    else if (!o->tombstone && !take_decoded(k, kw_bytes_view(record->value), false))
+        why = "it has no \"value_decoded\" for --schema. Add --decode to consume";
     if (why != NULL) {
         cli_error(
             "line %" PRIu64

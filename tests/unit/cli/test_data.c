@@ -122,6 +122,42 @@ START_TEST(json__bytes_that_are_no_text)
 }
 END_TEST
 
+START_TEST(json__is_spelled_as_by_jansson)
+{
+    static const char *const ends[] = {"", "\xc3\xa9\xf0\x9f\x98\x80", "\xc3", "\xed\xa0\x80",
+                                       "\xc0\x80"};
+    static uint8_t bytes[10000];
+    static const uint8_t headers[] = {2, 'a', 1, 2, 0xff, 4, '"', 0, 0, 0};
+    for (size_t k = 0; k < sizeof(ends) / sizeof(ends[0]); k++) {
+        struct kw_record r = {.timestamp = -1, .offset = INT64_MAX, .header_count = 3};
+        char *got = NULL;
+        size_t size = 0;
+        for (size_t i = 0; i < sizeof(bytes); i++)
+            bytes[i] = i % 128;
+        memcpy(bytes + 4095, ends[k], strlen(ends[k]));
+        r.key = kw_bytes_of("", 0);
+        r.value = kw_bytes_of(bytes, sizeof(bytes));
+        r.headers = kw_bytes_of(headers, sizeof(headers));
+        FILE *out = open_memstream(&got, &size);
+        cli_record_json_print("orders", 3, &r, out);
+        (void)fclose(out);
+        json_auto_t *o = cli_record_json("orders", 3, &r);
+        json_auto_t *text = json_stringn((const char *)bytes, sizeof(bytes));
+        ck_assert_int_eq(text != NULL, k < 2);
+        ck_assert(text != NULL ? json_equal(text, json_object_get(o, "value"))
+                               : json_is_string(json_object_get(o, "value_base64")));
+        ck_assert_ptr_nonnull(
+            strstr(got, "\"headers\":[{\"key\":\"a\",\"value\":null},{\"key_base64\":\"/"
+                        "w==\",\"value\":\"\\\"\\u0000\"},{\"key\":\"\",\"value\":\"\"}]}"));
+        char *dumped = json_dumps(o, JSON_COMPACT);
+        got[size - 1] = '\0';
+        ck_assert(strcmp(got, dumped) == 0);
+        free(dumped);
+        free(got);
+    }
+}
+END_TEST
+
 /* ---- options ---- */
 
 static int parse(const char *const *words_given, struct cli_args *ret)
@@ -306,6 +342,7 @@ END_TEST
 
 UNIT_MAIN("cli_data", murmur2__as_kafkas_java_client, key_partition__is_within_bounds,
           format__verbs_and_escapes, format__refuses_what_it_does_not_know,
-          json__bytes_that_are_no_text, parse__produce, parse__consume, parse__demo,
-          assign__range_gives_runs, assign__round_robin_goes_on_over_topics, assign__only_who_wants,
-          leavers__in_words, percentile__nearest_rank)
+          json__is_spelled_as_by_jansson, json__bytes_that_are_no_text, parse__produce,
+          parse__consume, parse__demo, assign__range_gives_runs,
+          assign__round_robin_goes_on_over_topics, assign__only_who_wants, leavers__in_words,
+          percentile__nearest_rank)

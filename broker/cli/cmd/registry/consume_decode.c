@@ -66,7 +66,7 @@ static struct kw_bytes decode(struct cli_decoding *d, const char *topic,
 void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct cli_consumed *c)
 {
     struct kw_record shown = *c->record;
-    json_t *object = d->args->json ? cli_record_json(topic, c->partition, c->record) : NULL;
+    json_t *object = d->args->json ? json_object() : NULL; /* the schema ids and errors */
     d->members.size = 0;
     shown.key = decode(d, topic, c, true, object);
     shown.value = decode(d, topic, c, false, object);
@@ -75,8 +75,13 @@ void cli_decoding_print(struct cli_decoding *d, const char *topic, const struct 
         return;
     }
     d->value.size = 0;
-    sch_json_print(object, 0, &d->value);
-    d->value.size--; /* drops the closing brace */
+    cli_record_json_begin(topic, c->partition, c->record, &d->value);
+    if (json_object_size(object) > 0) {
+        const size_t brace = d->value.size;
+        sch_json_print(object, 0, &d->value);
+        d->value.data[brace] = ',';
+        d->value.size--; /* drops the closing brace */
+    }
     kb_buf_append(&d->value, d->members.data, d->members.size);
     kb_buf_append_str(&d->value, "}\n");
     (void)fwrite(d->value.data, 1, d->value.size, d->args->out);
