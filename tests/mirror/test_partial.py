@@ -148,6 +148,16 @@ def test_a_skipped_topic_stays_reported_while_topics_take_turns(new_cluster, tar
         time.sleep(0.1)
 
 
+def test_the_plan_names_the_internal_topics_of_streams_that_stay_read_only(source, copied):
+    internal = ["billing-counts-changelog", "billing-counts-repartition"]
+    admin_of(source)("topic", "create", *internal, "billing-reports", "audit-counts-changelog", "-p", "1")
+    copied.wait("the new topics are copied", lambda s: len(s["topics"]) == 7)
+    for flags in ("--groups", "billing", "--topics", "invoices"), ("--groups", "billing"):
+        said = copied("promote", *flags, "--dry-run")
+        assert sorted(line.split()[2] for line in said.splitlines() if "stays read-only, but" in line) == internal
+    assert "stays read-only, but" not in copied("promote", "--groups", "billing", "--topics", "invoices|billing-.*", "--dry-run")
+
+
 def test_a_consumer_moves_before_its_producer(source, target, copied):
     mirror = copied
     mirror("alter", "--throttle", "100K")
@@ -167,6 +177,7 @@ def test_a_consumer_moves_before_its_producer(source, target, copied):
         mirror("promote", "--groups", "nobody", "--yes", code=3)
         promotion = pool.submit(steps("A consumer before its producer", target, source).run_rest)
         mirror.wait("the handover waits", lambda s: [g["name"] for g in s["waiting_groups"] if "has members" in g["reason"]] == ["billing"])
+        mirror.wait("it names the sessions", lambda s: any("only their sessions must still end" in g["reason"] for g in s["waiting_groups"]))
         billing.unsubscribe()
         wait_until("it has left", lambda: billing.poll(0.1) or True, accept=lambda _: promotion.done())
         assert "1 group is handed over" in promotion.result()[0].out

@@ -90,7 +90,12 @@ static bool is_ready(struct sync_poll *p, const struct sync_group *g, uint64_t s
     if (g->error != KW_NONE)
         return wait_for(p, g->id, g->reason);
     if (g->active)
-        return wait_for(p, g->id, "it has members on the source. Stop its consumers");
+        return wait_for(
+            p, g->id,
+            p->groups_ms < since_ms + quiet_ms
+                ? "it has members on the source. Stop its consumers"
+                : "it has members on the source, which commit nothing new. If they have stopped, "
+                  "only their sessions must still end, which takes 45 s for Kafka Streams");
     if (!g->commits.known)
         return wait_for(p, g->id, "an open transaction at the source may still change its offsets");
     if (p->groups_ms < since_ms + quiet_ms) {

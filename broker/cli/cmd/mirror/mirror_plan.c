@@ -113,10 +113,53 @@ void cli_mirror_plan_add_json(const struct cli_mirror_plan *plan, json_t *o)
     cli_mirror_add_promoted_json(f->promoted, o);
 }
 
+/* Kafka Streams names its internal topics after its group. */
+static bool is_internal_to(const char *topic, struct kw_str group)
+{
+    static const char *const endings[] = {"-changelog", "-repartition",
+                                          "-subscription-registration-topic",
+                                          "-subscription-response-topic"};
+    const size_t size = strlen(topic);
+    if (size <= (size_t)group.size || memcmp(topic, group.data, (size_t)group.size) != 0 ||
+        topic[group.size] != '-')
+        return false;
+    for (size_t i = 0; i < sizeof(endings) / sizeof(endings[0]); i++) {
+        if (size >= strlen(endings[i]) &&
+            strcmp(topic + size - strlen(endings[i]), endings[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool is_internal_to_any(const char *topic, Kvorum__MirrorSyncStatus__Group *const *groups,
+                               size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (is_internal_to(topic, cli_bytes_str(groups[i]->name)))
+            return true;
+    }
+    return false;
+}
+
+static void warn_of_internal_topics(const struct cli_mirror_run *run,
+                                    const Kvorum__MirrorInventoryResponse *f)
+{
+    for (size_t i = 0; i < run->mirror->n_topics; i++) {
+        const Kvorum__MirrorTopicStatus *t = run->mirror->topics[i];
+        if (t->state == CLI_COPY_COPYING && !cli_mirror_selects(run, t->name) &&
+            (is_internal_to_any(t->name, f->selected_groups, f->n_selected_groups) ||
+             is_internal_to_any(t->name, f->affected_groups, f->n_affected_groups)))
+            cli_error("warning: %s stays read-only, but its Kafka Streams application must write "
+                      "to it. Add it to --topics when that application moves",
+                      t->name);
+    }
+}
+
 int cli_mirror_plan_judge(struct cli_mirror_run *run, const struct cli_mirror_plan *plan)
 {
     const Kvorum__MirrorPromotedStatus *s = found_of(plan)->promoted;
     (void)fflush(run->args->out);
+    warn_of_internal_topics(run, found_of(plan));
     if (plan->error != NULL)
         cli_error("warning: not checked: what the source's applications still use: %s",
                   plan->error);
