@@ -221,7 +221,6 @@ def test_each_cluster_has_its_own_label_and_job(run, tmp_path):
         [job] = yaml.safe_load((tmp_path / name / "monitoring/prometheus.yml").read_text())["scrape_configs"]
         assert job["job_name"] == f"kvorum-{name}" and job["relabel_configs"] == [{"target_label": "job", "replacement": "kafka-broker"}]
         assert yaml.safe_load((tmp_path / name / "monitoring/targets/a.yml").read_text())[0]["labels"] == {"env": name}
-    assert values(tmp_path / "prod", "group.initial.rebalance.delay.ms") == {"a": "3000"}
 
 
 def test_git_gets_no_secret(run, tmp_path):

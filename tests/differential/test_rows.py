@@ -72,7 +72,7 @@ def test_missing_features_are_not_advertised(client):
 
 def test_defaults_differ(client):
     kafka = {"broker.session.timeout.ms": 9000, "controller.quorum.fetch.timeout.ms": 2000, "leader.imbalance.check.interval.seconds": 300,
-             "group.initial.rebalance.delay.ms": 3000, "group.consumer.assignment.interval.ms": 1000, "broker.heartbeat.interval.ms": 2000,
+             "group.consumer.assignment.interval.ms": 1000, "broker.heartbeat.interval.ms": 2000,
              "producer.id.expiration.check.interval.ms": 600000, "share.coordinator.state.topic.segment.bytes": 104857600,
              "sasl.server.max.receive.size": 524288}
     (result,) = client.request("DescribeConfigs", resources=[{"resource_type": BROKER, "resource_name": "1", "configuration_keys": None}])["results"]

@@ -73,6 +73,7 @@ class Broker:
             "controller.quorum.voters": self.cluster.voters(),
             "log.dirs": self.dir,
             "leader.imbalance.check.interval.seconds": 2,  # more moves in a short test; None gives the default
+            "group.initial.rebalance.delay.ms": 100,  # likewise for shorter tests
         }
         settings.update(extra)
         with open(self.config, "w") as f:

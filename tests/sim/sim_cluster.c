@@ -75,6 +75,7 @@ void sim_member_configure(const struct member *m, struct node_config *c)
 {
     const struct sim_cluster *cluster = m->cluster;
     node_config_init(c);
+    c->group_initial_delay_ms = 100; /* in proportion to the short sessions */
     c->node_id = (int32_t)m->index + 1;
     sim_member_configure_dirs(m, c);
     c->version = kb_strdup("sim");

@@ -41,6 +41,7 @@ static struct node_listener_config listener(const struct sim_solo *s, const char
 static void configure(const struct sim_solo *s, struct node_config *c)
 {
     node_config_init(c);
+    c->group_initial_delay_ms = 100; /* in proportion to the short sessions */
     c->node_id = (int32_t)s->number;
     c->log_dir = kb_strdup(SIM_SOLO_DIR);
     c->version = kb_strdup("sim");

@@ -285,9 +285,8 @@ static const struct meta_key settings[] = {
             "The shortest session timeout that a consumer may request.")},
     {NUMBER("group.max.session.timeout.ms", INT, "1800000", 1, INT32_MAX,
             "The longest session timeout that a consumer may request.")},
-    {NUMBER("group.initial.rebalance.delay.ms", INT, "100", 0, INT32_MAX,
-            "Time that an empty group waits for more members before its first rebalance."),
-     .kafka_default = "3000"},
+    {NUMBER("group.initial.rebalance.delay.ms", INT, "3000", 0, INT32_MAX,
+            "Time that an empty group waits for more members before its first rebalance.")},
     {NUMBER("group.max.size", INT, "2147483647", 1, INT32_MAX,
             "The most members in a classic group.")},
     {NUMBER(
