@@ -118,7 +118,8 @@ void cli_command_convert_units(const struct cli_command *c, struct cli_args *arg
 
 int cli_command_run(const struct cli_command *c, const struct cli_args *args)
 {
-    return c->run != NULL ? c->run(args) : cli_with_client(args, c->with_client);
+    return cli_gaps_verdict(args,
+                            c->run != NULL ? c->run(args) : cli_with_client(args, c->with_client));
 }
 
 static int run_with_profile(const struct cli_command *c, struct cli_args *args,
@@ -207,7 +208,9 @@ int cli_main(int argc, char *const *argv)
     struct kb_arena arena;
     kb_arena_init(&arena, CONFIGS_BYTES_MAX);
     cli_command_convert_units(c, &args, &arena);
-    r = c->offline ? c->run(&args) : cli_command_run_online(c, &args);
+    args.limits_silence = !CLI_GIVEN(&args, timeout_ms);
+    args.timeout_advice = ". To wait longer, raise --timeout";
+    r = c->offline ? cli_command_run(c, &args) : cli_command_run_online(c, &args);
     kb_arena_release(&arena);
     if ((fflush(stdout) != 0 || ferror(stdout)) && r == CLI_OK)
         r = CLI_FAILED;

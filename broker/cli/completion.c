@@ -85,6 +85,7 @@ static const struct line *line_of(const struct cli_client *c)
 
 static int offer_topics(struct cli_client *c, struct kb_arena *arena)
 {
+    CLI_GAPS_EXCUSED; /* a completion prints no errors */
     const char *typed = line_of(c)->typed;
     bool known = cli_client_refresh(c, NULL, -1) == 0;
     for (int32_t i = 0; known && i < c->metadata->topics_count; i++) {
@@ -96,6 +97,7 @@ static int offer_topics(struct cli_client *c, struct kb_arena *arena)
 
 static int offer_brokers(struct cli_client *c, struct kb_arena *arena)
 {
+    CLI_GAPS_EXCUSED; /* a completion prints no errors */
     bool known = cli_client_refresh(c, NULL, 0) == 0;
     for (int32_t i = 0; known && i < c->metadata->brokers_count; i++)
         offer(line_of(c)->typed, kb_arena_printf(arena, "%d", c->metadata->brokers[i].node_id));

@@ -66,6 +66,28 @@ def define_dump(c, s, is_set):
     c.add()
 
 
+def has_errors(s):
+    return any(f.name.endswith('error_code') or (f.is_struct and has_errors(f.struct)) for f in s.fields)
+
+
+def define_errors(c, s):
+    c.open(f'static void errors_{s.stem}(const void *any, struct kw_str name, kw_error_fn *fn, void *arg)\n{{')
+    c.add(f'const struct {s.c_name} *m = any;')
+    names = [f.name for f in s.fields if f.base == 'string' and not f.array and 'error' not in f.name]
+    if names and s.name:
+        c.add(f'name = name.size > 0 ? name : m->{names[0]};')
+    for f in s.fields:
+        x = f'm->{f.name}'
+        if f.name.endswith('error_code'):
+            c.add(f'if ({x} != 0) fn(arg, {x}, name);')
+        elif f.is_struct and has_errors(f.struct):
+            count = f'{x}_count' if f.array else f'({x} != NULL)' if f.pointer else '1'
+            item = f'&{x}[i]' if f.array or f.pointer else f'&{x}'
+            c.add(f'for (int32_t i = 0; i < {count}; i++) errors_{f.struct.stem}({item}, name, fn, arg);')
+    c.close()
+    c.add()
+
+
 def define_wrappers(c, m):
     root = m.root.c_name
     c.add(f'''static void any_{m.stem}_init(void *m)
@@ -104,6 +126,8 @@ def make_messages_table(schemas, code, is_set, needs_is_default, define_is_defau
                     define_is_default(c, s)
             for s in m.structs:
                 define_dump(c, s, is_set)
+                if has_errors(s):
+                    define_errors(c, s)
             define_wrappers(c, m)
             kind = {'request': 'KW_MESSAGE_REQUEST', 'response': 'KW_MESSAGE_RESPONSE',
                     None: 'KW_MESSAGE_DATA'}[m.direction]
@@ -112,7 +136,8 @@ def make_messages_table(schemas, code, is_set, needs_is_default, define_is_defau
                 by_key.append(f'[{key}][{kind}] = &messages[{len(rows)}],')
             rows.append(f'{{"{m.name}", {key}, {kind}, {m.versions.low}, {m.versions.high}, '
                         f'sizeof(struct {m.root.c_name}), any_{m.stem}_init, any_{m.stem}_read, '
-                        f'any_{m.stem}_write, any_{m.stem}_dump}},')
+                        f'any_{m.stem}_write, any_{m.stem}_dump, '
+                        f'{f"errors_{m.root.stem}" if has_errors(m.root) else "NULL"}}},')
     c.open('static const struct kw_message messages[] = {')
     for row in rows:
         c.add(row)

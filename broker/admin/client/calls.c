@@ -3,6 +3,7 @@
 
 #include <errno.h>
 
+#include "broker/admin/client/client.h"
 #include "broker/admin/client/wire_private.h"
 
 struct cli_call *cli_calls_add(struct cli_calls *set, const char *host, uint16_t port,
@@ -106,6 +107,7 @@ const void *cli_call_response(struct cli_call *call, struct kb_arena *arena)
     if (call->result == 0 &&
         kc_unpack(call->api_->response, arena, body, CLI_ANSWER_BYTES_MAX, &message) < 0)
         call->result = -EPROTO;
+    (void)cli_failures_record(call->api_->key, call->host, call->result, message);
     return call->result == 0 ? message : NULL;
 }
 

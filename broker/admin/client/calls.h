@@ -3,6 +3,7 @@
 
 #include "broker/admin/client/conn.h"
 #include "broker/admin/client/wire.h"
+#include "broker/admin/util/gaps.h"
 #include "proto/cluster/private_api.h"
 
 /* Kvorum's own requests, sent in parallel by address: a blocking wrapper over wire.h that needs no
@@ -48,7 +49,7 @@ bool cli_call_other_address(const struct cli_call *call, size_t index, char ret[
 typedef void cli_done_fn(void *arg, struct cli_call *call);
 void cli_calls_run(struct cli_calls *set, uint64_t deadline_ms, cli_done_fn *done, void *arg);
 /* The response, in the arena. NULL if the call failed or the response is malformed; call->result
- * then says why. */
+ * then says why. A failure, or an error in the response, is recorded in util/gaps.h. */
 const void *cli_call_response(struct cli_call *call, struct kb_arena *arena);
 /* The tls_name that the call was added with. */
 const char *cli_call_tls_name(const struct cli_call *call);

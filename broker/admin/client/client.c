@@ -2,9 +2,13 @@
 #include "broker/admin/client/client.h"
 
 #include <errno.h>
+#include <sys/param.h>
 
 #include "broker/admin/client/wire_private.h"
+#include "broker/admin/util/progress.h"
 #include "proto/base/scoped.h"
+
+enum { QUIET_MS = 2000 }; /* before progress is shown */
 
 int cli_client_open(struct cli_client *c, const struct cli_args *args)
 {
@@ -158,11 +162,23 @@ void cli_client_prepare(struct cli_client *c, struct cli_request *requests, size
 
 /* ---- calls ---- */
 
+/* The wire delivers the response to a message as bytes. */
 static void on_response(void *arg, int result, const void *response)
 {
     struct cli_request *r = arg;
+    ProtobufCMessage *message = NULL;
+    char where[32] = "the cluster";
+    if (r->message != NULL && result == 0 &&
+        kc_unpack(kc_private_api_of(r->message)->response, r->arena_,
+                  *(const struct kb_view *)response, CLI_ARENA_BYTES, &message) < 0)
+        result = -EPROTO;
     r->result = result;
-    r->response = response;
+    r->response = r->message != NULL ? message : response;
+    r->client_->received_ += result == 0;
+    if (r->node_id != CLI_ANY_NODE)
+        (void)snprintf(where, sizeof(where), "node %d", r->node_id);
+    if (cli_failures_record(r->api_key, where, result, r->response))
+        cli_client_progress(r->client_);
 }
 
 static int send_request(struct cli_client *c, const struct wire_call *call, struct cli_request *r)
@@ -176,17 +192,16 @@ static int send_request(struct cli_client *c, const struct wire_call *call, stru
     return wire_send(r->peer_, call, &body);
 }
 
-/* The wire delivers the response to a message as bytes. Returns r->result. */
-static int unpack_response(struct cli_request *r, struct kb_arena *arena)
+/* Runs the loop once. False: the command's deadline or limit_ms has passed. */
+static bool step(struct cli_client *c, uint64_t limit_ms)
 {
-    ProtobufCMessage *response = NULL;
-    if (r->message == NULL || r->response == NULL)
-        return r->result;
-    if (kc_unpack(kc_private_api_of(r->message)->response, arena,
-                  *(const struct kb_view *)r->response, CLI_ARENA_BYTES, &response) < 0)
-        r->result = -EPROTO;
-    r->response = response;
-    return r->result;
+    const bool is_long = c->received_ > 0 && cli_now_ms() >= c->began_ms_ + QUIET_MS &&
+                         c->deadline_ms == c->renewed_ms_ && !c->polls_;
+    const bool is_shown = is_long && !c->args->quiet && cli_progress_flash(c->received_);
+    const bool in_time = cli_loop_step(&c->loop_, MIN(limit_ms, c->deadline_ms));
+    if (is_shown)
+        cli_progress_erase();
+    return in_time;
 }
 
 /* Responses are awaited until the command's deadline, or for patience_ms if that is not 0. */
@@ -195,29 +210,32 @@ static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_
 {
     struct wire_peer *late = NULL;
     cli_client_prepare(c, requests, count);
-    uint64_t deadline_ms = cli_now_ms() + patience_ms;
-    if (patience_ms == 0 || deadline_ms > c->deadline_ms)
-        deadline_ms = c->deadline_ms;
+    const uint64_t limit_ms = patience_ms != 0 ? cli_now_ms() + patience_ms : UINT64_MAX;
+    c->call_mark_ = cli_gaps_mark();
     for (size_t i = 0; i < count; i++) {
         struct cli_request *r = &requests[i];
         const struct wire_call call = {.api_key = r->api_key,
                                        .version = r->version,
-                                       .deadline_ms = deadline_ms,
+                                       .deadline_ms = limit_ms,
                                        .arena = arena,
                                        .fn = on_response,
                                        .arg = r};
+        r->client_ = c;
+        r->arena_ = arena;
+        cli_gaps_close_retried(r->api_key);
         if (r->result == 0)
             r->result = send_request(c, &call, r);
+        if (r->result < 0)
+            on_response(r, r->result, NULL);
     }
-    while (first_peer(c, is_busy) != NULL && cli_loop_step(&c->loop_, deadline_ms))
+    while (first_peer(c, is_busy) != NULL && step(c, limit_ms))
         continue;
     while ((late = first_peer(c, is_busy)) != NULL)
         wire_peer_close(late, -ETIMEDOUT);
     int first = 0;
-    for (size_t i = 0; i < count; i++) {
-        if (unpack_response(&requests[i], arena) < 0 && first == 0)
-            first = requests[i].result;
-    }
+    for (size_t i = 0; first == 0 && i < count; i++)
+        first = requests[i].result;
+    c->retries_ &= cli_gaps_await_retry();
     return first;
 }
 
@@ -262,11 +280,13 @@ static bool is_worth_repeating(const struct cli_client *c, const struct cli_requ
 
 int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_request *request)
 {
+    const uint64_t mark = cli_gaps_mark();
     int r = 0;
     request->node_id = CLI_ANY_NODE;
     request->tries = 0;
     /* Each failure closes a connection; when none can be opened any more, that is the answer. */
     do {
+        (void)cli_gaps_excuse(mark); /* only the last attempt counts */
         request->tries++;
         r = call_within(c, arena, request, 1, patience_ms(c, request));
         if (r == -ENOTCONN)
@@ -277,10 +297,24 @@ int cli_client_ask(struct cli_client *c, struct kb_arena *arena, struct cli_requ
     return r;
 }
 
+static void set_deadline(struct cli_client *c)
+{
+    c->renewed_ms_ = c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
+    c->awaits_failover_ = false;
+}
+
 void cli_client_renew(struct cli_client *c)
 {
-    c->deadline_ms = cli_now_ms() + (uint64_t)c->args->timeout_ms;
-    c->awaits_failover_ = false;
+    set_deadline(c);
+    c->polls_ = false;
+    c->began_ms_ = cli_now_ms();
+    c->received_ = 0;
+}
+
+void cli_client_progress(struct cli_client *c)
+{
+    if (c->args->limits_silence && c->deadline_ms == c->renewed_ms_ && !c->polls_ && !c->retries_)
+        set_deadline(c);
 }
 
 /* The default timeout ends before a silent leader is replaced. */
@@ -292,6 +326,7 @@ static void await_failover(struct cli_client *c)
         return;
     c->awaits_failover_ = true;
     c->deadline_ms += CLI_FAILOVER_MS - CLI_TIMEOUT_MS;
+    c->renewed_ms_ += CLI_FAILOVER_MS - CLI_TIMEOUT_MS;
 }
 
 int32_t cli_server_timeout_ms(const struct cli_client *c)
@@ -301,12 +336,20 @@ int32_t cli_server_timeout_ms(const struct cli_client *c)
     return left_ms > 400 ? (int32_t)(left_ms - 200) : (int32_t)(left_ms / 2 + 1);
 }
 
+static bool is_temporary(int result)
+{
+    return result < 0 || kw_error_retriable((int16_t)result) ||
+           result == KW_CONCURRENT_TRANSACTIONS;
+}
+
 bool cli_client_pause(struct cli_client *c)
 {
     uint64_t now_ms = cli_now_ms();
     await_failover(c);
     if (now_ms + CLI_RETRY_MS >= c->deadline_ms || cli_wire_is_locked_out(c->wire))
         return false;
+    c->retries_ = cli_gaps_announce_retry(c->call_mark_, is_temporary);
+    c->polls_ |= !c->retries_;
     while (cli_loop_step(&c->loop_, now_ms + CLI_RETRY_MS))
         continue;
     return true;

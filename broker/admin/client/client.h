@@ -2,13 +2,15 @@
 #define CLI_CLIENT_H
 
 #include "broker/admin/client/wire.h"
+#include "broker/admin/util/gaps.h"
 #include "proto/cluster/private_api.h"
 #include "proto/kafka/error.h"
 #include "proto/kafka/messages.h"
 
 /* A blocking wrapper over wire.h. It sends requests in parallel, each to the broker it belongs to,
- * and returns when all have a response, have failed or have timed out. It prints nothing;
- * report/client_text.h turns its results into messages. Works with Apache Kafka as well. */
+ * and returns when all have a response, have failed or have timed out. It prints no errors;
+ * report/client_text.h turns its results into messages. Works with Apache Kafka as well.
+ * Whatever fails is also recorded in util/gaps.h, and fails the command unless it is excused. */
 
 enum {
     CLI_ANY_NODE = -1,  /* of a request: whichever answers */
@@ -21,7 +23,9 @@ struct wire_peer;
 /* Must not be moved once it is open. */
 struct cli_client {
     const struct cli_args *args;
-    uint64_t deadline_ms; /* of the operation; long-lived commands set it anew for each call */
+    /* With args->limits_silence, each successful request renews it, except in retries and polls.
+     * A deadline that a command has set itself stays as it is until cli_client_renew. */
+    uint64_t deadline_ms;
     const struct kw_metadata_response *metadata; /* of the last refresh; NULL before */
     struct cli_wire *wire;
     /* Private. */
@@ -29,6 +33,12 @@ struct cli_client {
     struct wire_peer *any_; /* served the last CLI_ANY_NODE request */
     struct kb_arena metadata_arena_;
     bool awaits_failover_; /* the deadline has been extended for that */
+    bool retries_;         /* from a pause until the failed call has been repeated */
+    bool polls_;           /* there was a pause without a failure */
+    uint64_t renewed_ms_;  /* the deadline as the client has set it */
+    uint64_t began_ms_;    /* of the operation */
+    uint64_t received_;    /* in the operation */
+    uint64_t call_mark_;   /* of the gaps of the last call */
 };
 
 struct cli_request {
@@ -48,6 +58,8 @@ struct cli_request {
     const void *response; /* decoded, in the arena of the call; NULL unless result is 0 */
     /* Private. */
     struct wire_peer *peer_;
+    struct cli_client *client_;
+    struct kb_arena *arena_;
 };
 
 /* Read the bootstrap list; nothing is sent yet. The deadline is --timeout from now. 0, or -EINVAL
@@ -85,14 +97,22 @@ int cli_client_txn_coordinator(struct cli_client *c, const char *transactional_i
 /* Is there a broker of this id? */
 bool cli_client_knows(const struct cli_client *c, int32_t node_id);
 
-/* Give the next operation all of --timeout, for example after a question to the user. */
+/* Give the next operation all of --timeout, after a question to the user, slow input, a poll, or an
+ * excused request that may have used up the time. */
 void cli_client_renew(struct cli_client *c);
+/* Renew the deadline as a successful request does. */
+void cli_client_progress(struct cli_client *c);
 /* For the timeout fields of requests: a little less than what is left. */
 int32_t cli_server_timeout_ms(const struct cli_client *c);
-/* Wait a little before the next attempt. False: the deadline is over. */
+/* Wait a little before the next attempt, whose request of the same API then replaces the temporary
+ * failures of the last call. False: the deadline is over. */
 bool cli_client_pause(struct cli_client *c);
 /* Is it worth another attempt? For results of requests and for Kafka's errors. */
 bool cli_retriable(int result);
+
+/* failures.c: records a gap for a negative result, or for each error in the response. `where` names
+ * the node. False if one of them may be temporary. */
+bool cli_failures_record(int16_t api_key, const char *where, int result, const void *response);
 
 /* ---- offsets.c --------------------------------------------------------------------------------
  */

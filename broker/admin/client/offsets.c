@@ -4,6 +4,9 @@
 
 #include "broker/admin/client/client.h"
 
+/* A search by time may read from a bucket. In small requests, the responses show progress. */
+enum { SEARCHES_PER_REQUEST = 16 };
+
 static int32_t leader_of(const struct cli_client *c, const struct cli_offset *o)
 {
     const struct kw_metadata_response_partition *p =
@@ -17,10 +20,10 @@ static bool open_of(const struct cli_offset *o)
     return o->result == -EINPROGRESS;
 }
 
-/* The open questions to this leader, as one request in the arena. */
+/* The questions whose entry in `routes` is `route`, as one request in the arena. */
 static struct kw_list_offsets_request *make_request(struct kb_arena *arena, struct cli_offset *list,
-                                                    const int32_t *leaders, size_t count,
-                                                    int32_t leader)
+                                                    const int32_t *routes, size_t count,
+                                                    int32_t route, size_t size)
 {
     struct kw_list_offsets_request *r = kb_arena_new(arena, struct kw_list_offsets_request);
     if (r == NULL)
@@ -28,12 +31,12 @@ static struct kw_list_offsets_request *make_request(struct kb_arena *arena, stru
     kw_list_offsets_request_init(r);
     r->replica_id = -1;
     r->include_waiting = true;
-    r->topics = kb_arena_new_array(arena, struct kw_list_offsets_request_topic, count);
+    r->topics = kb_arena_new_array(arena, struct kw_list_offsets_request_topic, size);
     struct kw_list_offsets_request_partition *p =
-        kb_arena_new_array(arena, struct kw_list_offsets_request_partition, count);
+        kb_arena_new_array(arena, struct kw_list_offsets_request_partition, size);
     for (size_t i = 0; r->topics != NULL && p != NULL && i < count; i++) {
         struct kw_list_offsets_request_topic *t = &r->topics[r->topics_count - 1];
-        if (!open_of(&list[i]) || leaders[i] != leader)
+        if (routes[i] != route)
             continue;
         if (r->topics_count == 0 || !kw_str_equal(t->name, list[i].topic)) {
             t = &r->topics[r->topics_count++];
@@ -72,18 +75,26 @@ find_answer(const struct kw_list_offsets_response *r, const struct cli_offset *o
     return NULL;
 }
 
-static void take_answers(struct cli_offset *list, const int32_t *leaders, size_t count,
-                         const struct cli_request *r)
+static void add_gap(const struct cli_offset *o, const char *why)
+{
+    cli_gap_add(KW_API_LIST_OFFSETS, o->result, "ListOffsets for %.*s-%d: %s", CLI_STR(o->topic),
+                o->partition, why);
+}
+
+static void take_answers(struct cli_offset *list, const int32_t *routes, size_t count,
+                         int32_t route, const struct cli_request *r)
 {
     struct cursor at = {0};
     for (size_t i = 0; i < count; i++) {
         struct cli_offset *o = &list[i];
         const struct kw_list_offsets_response_partition *p = NULL;
-        if (!open_of(o) || leaders[i] != r->node_id)
+        if (routes[i] != route)
             continue;
         if (r->result == 0)
             p = find_answer(r->response, o, &at);
         o->result = r->result < 0 ? r->result : p == NULL ? -EPROTO : p->error_code;
+        if (r->result == 0 && p == NULL)
+            add_gap(o, "the response lacks it");
         if (o->result != 0)
             continue;
         o->offset = p->offset;
@@ -94,34 +105,38 @@ static void take_answers(struct cli_offset *list, const int32_t *leaders, size_t
 static void fetch_once(struct cli_client *c, struct kb_arena *arena, struct cli_offset *list,
                        size_t count)
 {
-    int32_t *leaders = kb_new_array(int32_t, count);
+    int32_t *routes = kb_new_array(int32_t,
+                                   count); /* the index of each question's request, or -1 */
+    size_t *sizes = kb_new_array(size_t, count);
     struct cli_request *requests = kb_new_array(struct cli_request, count);
-    size_t n = 0;
-    for (size_t i = 0; i < count; i++)
-        leaders[i] = open_of(&list[i]) ? leader_of(c, &list[i]) : -1;
+    int32_t n = 0;
     for (size_t i = 0; i < count; i++) {
-        bool known = false;
-        if (leaders[i] < 0)
-            continue;
-        for (size_t k = 0; k < n; k++)
-            known = known || requests[k].node_id == leaders[i];
-        if (known)
-            continue;
-        const void *request = make_request(arena, list, leaders, count, leaders[i]);
-        if (request == NULL)
-            break;
-        requests[n++] = (struct cli_request){
-            .node_id = leaders[i], .api_key = KW_API_LIST_OFFSETS, .request = request};
+        const int32_t leader = open_of(&list[i]) ? leader_of(c, &list[i]) : -1;
+        int32_t k = leader >= 0 ? n - 1 : -1;
+        while (k >= 0 && requests[k].node_id != leader)
+            k--;
+        if (leader >= 0 && (k < 0 || (list[i].timestamp >= 0 && sizes[k] >= SEARCHES_PER_REQUEST)))
+            requests[k = n++] = (struct cli_request){.node_id = leader,
+                                                     .api_key = KW_API_LIST_OFFSETS};
+        routes[i] = k;
+        if (k >= 0)
+            sizes[k]++;
     }
-    (void)cli_client_call(c, arena, requests, n);
-    for (size_t k = 0; k < n; k++)
-        take_answers(list, leaders, count, &requests[k]);
+    for (int32_t k = 0; k < n; k++)
+        requests[k].request = make_request(arena, list, routes, count, k, sizes[k]);
+    n = arena->failed ? 0 : n;
+    (void)cli_client_call(c, arena, requests, (size_t)n);
+    for (int32_t k = 0; k < n; k++)
+        take_answers(list, routes, count, k, &requests[k]);
     for (size_t i = 0; i < count; i++) {
-        if (open_of(&list[i]))
+        if (open_of(&list[i])) {
             list[i].result = KW_LEADER_NOT_AVAILABLE;
+            add_gap(&list[i], "it has no leader. See: kvorum status");
+        }
     }
     (void)kb_free(requests);
-    (void)kb_free(leaders);
+    (void)kb_free(sizes);
+    (void)kb_free(routes);
 }
 
 void cli_offsets_fetch(struct cli_client *c, struct kb_arena *arena, struct cli_offset *list,

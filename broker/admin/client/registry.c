@@ -44,6 +44,8 @@ static void exchange(struct call *k, struct cli_request *r, bool repeatable)
         c->deadline_ms = patience_ms;
     k->timeouts += cli_client_call(c, k->arena, r, 1) == -ETIMEDOUT;
     c->deadline_ms = deadline_ms;
+    if (r->result == 0 && kc_response_error(r->response) == KW_NONE)
+        cli_client_progress(c);
 }
 
 /* Returns whether to try again. */
@@ -81,6 +83,7 @@ static bool attempt(struct call *k)
 
 static void call_leader(struct call *k)
 {
+    CLI_GAPS_EXCUSED; /* cli_registry_call records the last attempt */
     while (attempt(k)) {
         if (k->node_id == CLI_ANY_NODE && k->last.leader_id >= 0) {
             k->node_id = k->last.leader_id;
@@ -156,5 +159,7 @@ const Kvorum__RegistryResponse *cli_registry_call(struct cli_client *c, struct k
         response->message = kc_str("The schema registry is not available.");
     if (response->settings == NULL)
         response->settings = &no_settings;
+    if (response->error != KW_NONE)
+        cli_gap_add(KW_API_KVORUM_REGISTRY, response->error, "%s", response->message);
     return response;
 }

@@ -429,12 +429,13 @@ const Kvorum__RegistrySchema *cli_candidate_register(struct cli_registry *r,
     const Kvorum__RegistrySchema *version = NULL;
     if (!match_text(r, c, false, &version) || version != NULL)
         return version;
+    const uint64_t deadline_ms = r->client->deadline_ms;
     /* The broker refuses a write if the subject has changed since the check. */
     do {
         version = try_to_register(r, c);
         if (version != NULL || r->code != KC_REGISTRY_STALE)
             return version;
-    } while (cli_now_ms() < r->client->deadline_ms);
+    } while (cli_now_ms() < deadline_ms);
     return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE,
                                "Others keep changing subject '%s'. Try again", c->schema.subject);
 }

@@ -128,6 +128,7 @@ static bool is_unused(const struct cli_catalog *c, int32_t id)
 
 static struct entry load(struct cli_catalog *c, struct cli_schema_name name)
 {
+    CLI_GAPS_EXCUSED; /* the entry has the error */
     struct kb_arena arena;
     struct cli_registry r;
     struct entry e = {.name = name, .id = name.id, .generation = c->generation};
@@ -197,6 +198,7 @@ static struct key_subject *subject_of(struct cli_catalog *c, const char *topic)
 
 static void load_subject(struct cli_catalog *c, struct key_subject *s)
 {
+    CLI_GAPS_EXCUSED; /* the subject has the error */
     struct kb_arena arena;
     struct cli_registry r;
     char *name = kb_asprintf("%s-key", s->topic);

@@ -122,8 +122,9 @@ const Kvorum__RegistryResponse *cli_registry_find(struct cli_registry *r,
     find.has_unconfirmed = find.unconfirmed = filter.unconfirmed;
     request.kind_case = KVORUM__REGISTRY_REQUEST__KIND_FIND;
     request.find = &find;
+    const uint64_t deadline_ms = r->client->deadline_ms;
     const Kvorum__RegistryResponse *found = call(r, &request);
-    while (found->code == KC_REGISTRY_STALE && cli_now_ms() < r->client->deadline_ms)
+    while (found->code == KC_REGISTRY_STALE && cli_now_ms() < deadline_ms)
         found = call(r, &request);
     if (found->code == KC_REGISTRY_STALE)
         return cli_registry_refuse(r, KC_REGISTRY_UNAVAILABLE, "%s Try again", found->message);

@@ -85,8 +85,8 @@ static int fail_any(struct cli_client *c, const char *what, int result)
     if (result != -ETIMEDOUT)
         return cli_unreachable_fail(c->wire);
     cli_wire_states(c->wire, &text);
-    cli_error("%s: no response within %.3g s (%.*s)", what, (double)c->args->timeout_ms / 1000,
-              (int)text.size, (const char *)text.data);
+    cli_error("%s: no response within %.3g s (%.*s)%s", what, (double)c->args->timeout_ms / 1000,
+              (int)text.size, (const char *)text.data, cli_timeout_advice(c->args));
     return CLI_TIMEOUT;
 }
 
@@ -109,8 +109,8 @@ int cli_client_fail(struct cli_client *c, const char *what, const struct cli_req
     if (request->node_id == CLI_ANY_NODE || request->result == CLI_REFUSED)
         return fail_any(c, what, request->result);
     if (request->result == -ETIMEDOUT)
-        cli_error("%s: no response from %s within %.3g s", what, name,
-                  (double)c->args->timeout_ms / 1000);
+        cli_error("%s: no response from %s within %.3g s%s", what, name,
+                  (double)c->args->timeout_ms / 1000, cli_timeout_advice(c->args));
     else
         cli_error("%s: cannot reach %s: %s", what, name, cli_result_text(request->result));
     return request->result == -ETIMEDOUT ? CLI_TIMEOUT : CLI_FAILED;
@@ -176,7 +176,6 @@ int cli_check_not_hidden(struct cli_client *c, const char *name)
     const struct kw_metadata_request request = {.topics = &topic, .topics_count = 1};
     struct cli_request call = {.api_key = KW_API_METADATA, .request = &request};
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
-    cli_client_renew(c);
     int r = cli_admin(c, &arena, "cannot find the topic", &call);
     const struct kw_metadata_response *got = call.response;
     if (r == CLI_OK && got->topics_count == 1 &&
@@ -255,8 +254,8 @@ int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
         return CLI_TIMEOUT;
     }
     if (late && !request->patient && cli_tell_no_quorum(c->args)) {
-        cli_error("%s: it did not finish within %.3g s (REQUEST_TIMED_OUT)", what,
-                  (double)c->args->timeout_ms / 1000);
+        cli_error("%s: it did not finish within %.3g s (REQUEST_TIMED_OUT)%s", what,
+                  (double)c->args->timeout_ms / 1000, cli_timeout_advice(c->args));
         return CLI_TIMEOUT;
     }
     return r == 0 ? CLI_OK : cli_client_fail(c, what, request);
@@ -327,8 +326,11 @@ int cli_refresh_for(struct cli_client *c, const char *what, const char *const *n
         }
         for (size_t i = 0; i < count; i++)
             missing = missing || cli_client_topic(c, kw_str_of(names[i])) == NULL;
-        if (!missing || tries >= REFRESH_TRIES_MAX || !cli_client_pause(c))
-            return CLI_OK;
+        if (missing && tries < REFRESH_TRIES_MAX && cli_client_pause(c))
+            continue;
+        if (tries > 0 && c->args->limits_silence)
+            cli_client_renew(c); /* the poll is over */
+        return CLI_OK;
     }
 }
 

@@ -59,6 +59,7 @@ void cli_client_nodes_release(struct cli_client_nodes *nodes)
 
 static void take_response(struct cli_client_nodes *nodes, struct cli_call *call)
 {
+    CLI_GAPS_EXCUSED; /* the node has the failure */
     struct cli_client_node *n = &nodes->list[call->tag];
     const Kvorum__ClientsResponse *got = cli_call_response(call, &nodes->arena);
     if (got == NULL) {

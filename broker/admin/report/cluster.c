@@ -201,6 +201,7 @@ static void forget_responses(struct cli_cluster *c)
 /* Asks all addresses but those whose attempts have failed. False: the list is malformed. */
 static bool ask_all(const struct cli_args *args, struct cli_cluster *c)
 {
+    CLI_GAPS_EXCUSED; /* the report shows the nodes that have not responded */
     const char *at = args->bootstrap;
     forget_responses(c);
     c->calls_.security = args->security;

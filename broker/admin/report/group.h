@@ -114,8 +114,8 @@ struct cli_group *cli_groups_load(struct cli_client *c, struct kb_arena *arena,
                                   const struct cli_listed_group *listed, size_t count,
                                   bool only_offsets);
 struct cli_group *cli_groups_free(struct cli_group *groups, size_t count);
-/* Fills log_end of all rows from the leaders in c->metadata. False if a lag stays unknown. */
-bool cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
+/* Fills log_end of all rows from the leaders in c->metadata. */
+void cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
                      size_t groups_count);
 
 /* ---- group_ages.c: the lag in time ---- */

@@ -284,6 +284,7 @@ static void ask(struct cli_client *c, struct kb_arena *arena, const struct batch
 struct cli_ages cli_groups_ages(struct cli_client *c, struct kb_arena *arena,
                                 struct cli_group *groups, size_t groups_count)
 {
+    CLI_GAPS_EXCUSED; /* counted as unknown */
     struct cli_ages ages = {0};
     size_t items_count = 0, lookups_count = 0, count = 0;
     struct item *items = list_items(c->args, groups, groups_count, &items_count);

@@ -214,7 +214,10 @@ static void run_step(struct cli_client *c, struct kb_arena *arena, const struct 
     }
     for (size_t i = 0; i < used; i++)
         requests[i] = make_request(arena, step->api, &batches[i]);
+    const uint64_t mark = cli_gaps_mark();
     (void)cli_client_call(c, arena, requests, used);
+    if (step->optional)
+        cli_gaps_expect(mark, -EPROTONOSUPPORT);
     for (size_t i = 0; i < used; i++) {
         int rest = requests[i].result < 0 ? requests[i].result : -EPROTO;
         if (requests[i].result == 0)
@@ -310,11 +313,10 @@ static struct cli_offset *list_partitions(const struct cli_group *groups, size_t
     return list;
 }
 
-bool cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
+void cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_group *groups,
                      size_t groups_count)
 {
     size_t count = 0;
-    bool complete = true;
     struct cli_offset *ends = list_partitions(groups, groups_count, &count);
     cli_offsets_fetch(c, arena, ends, count, false);
     for (size_t i = 0; i < groups_count; i++) {
@@ -325,9 +327,7 @@ bool cli_groups_ends(struct cli_client *c, struct kb_arena *arena, struct cli_gr
             KB_ASSERT(end != NULL);
             row->log_end = end->result == 0 ? end->offset : -1;
             row->waiting = end->waiting;
-            complete &= row->log_end >= 0 && !row->failed;
         }
     }
     (void)kb_free(ends);
-    return complete;
 }

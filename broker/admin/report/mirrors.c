@@ -139,6 +139,7 @@ static void ask_brokers(const struct cli_cluster *c, struct cli_calls *calls)
 
 void cli_mirrors_gather(const struct cli_args *args, struct cli_cluster *c)
 {
+    CLI_GAPS_EXCUSED; /* shown as mirrors_missing, or as partitions without a report */
     struct cli_calls calls = {.security = args->security};
     ask_brokers(c, &calls);
     cli_calls_run(&calls, cli_now_ms() + (uint64_t)MIN(args->timeout_ms, PATIENCE_MS), NULL, NULL);

@@ -165,6 +165,7 @@ static void tell_replicas(const struct cli_args *args, const struct cli_topic *t
 /* A numeric config of the topic, or -1 if it cannot be read. */
 static int64_t topic_limit(const struct cli_args *args, const char *topic, const char *name)
 {
+    CLI_GAPS_EXCUSED; /* only for advice */
     struct kw_str key = kw_str_of(name);
     struct kw_describe_configs_request_resource resource = {.resource_type = RESOURCE_TOPIC,
                                                             .resource_name = kw_str_of(topic),

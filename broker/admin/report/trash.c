@@ -23,7 +23,6 @@ const struct cli_request *cli_ask_brokers(struct cli_client *c, struct kb_arena 
     for (size_t i = 0; i < count; i++)
         calls[i] = (struct cli_request){.node_id = c->metadata->brokers[i].node_id,
                                         .message = request};
-    cli_client_renew(c);
     (void)cli_client_call(c, arena, calls, count);
     cli_client_renew(c);
     return calls;
@@ -76,6 +75,7 @@ int cli_trash_load(struct cli_client *c, struct kb_arena *arena, const char *con
     ret->count = (size_t)c->metadata->brokers_count;
     ret->ids = kb_arena_new_array(arena, int32_t, ret->count);
     ret->brokers = kb_arena_calloc(arena, ret->count, sizeof(void *));
+    CLI_GAPS_EXCUSED; /* such a broker counts as silent */
     const struct cli_request *got = cli_ask_brokers(c, arena, &request.base);
     for (size_t i = 0; i < ret->count; i++) {
         const Kvorum__TrashResponse *response = got[i].response;

@@ -158,7 +158,9 @@ struct cli_args {
     const char *login[CLI_LOGIN_OPTIONS]; /* NULL: not given */
     struct cli_security *security;        /* client/security.h; NULL: plaintext */
     const char *client_id;                /* NULL: the default */
-    int64_t timeout_ms;                   /* of the whole command */
+    int64_t timeout_ms;                   /* of the whole command, */
+    bool limits_silence;                  /* or with this, of the time without progress */
+    const char *timeout_advice;           /* see cli_timeout_advice; may be NULL */
     bool quiet;
     bool local;
     bool watch;
@@ -205,6 +207,11 @@ struct cli_args {
 #define CLI_GIVEN(args, member) cli_args_has((args), CLI_AT(member))
 bool cli_args_has(const struct cli_args *args, size_t at);
 void cli_args_mark(struct cli_args *args, size_t at);
+/* The end of a message about the deadline: how to get more time, after a full stop, or "". */
+static inline const char *cli_timeout_advice(const struct cli_args *args)
+{
+    return args->timeout_advice != NULL ? args->timeout_advice : "";
+}
 
 enum { CLI_EXAMPLES_MAX = 3, CLI_OPTION_DOCS_MAX = 6 };
 

@@ -41,6 +41,17 @@ void cli_progress_end(struct cli_progress *p)
     p->is_open = false;
 }
 
+bool cli_progress_flash(uint64_t responses)
+{
+    return terminal_width() > 0 &&
+           fprintf(stderr, "\rworking: %" PRIu64 " responses\033[K", responses) > 0;
+}
+
+void cli_progress_erase(void)
+{
+    (void)fputs("\r\033[K", stderr);
+}
+
 void cli_progress_bar(int64_t percent, struct kb_buf *ret)
 {
     kb_buf_append_str(ret, "[");

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "broker/admin/util/capture.h"
+#include "broker/admin/util/gaps.h"
 #include "broker/admin/util/util.h"
 
 enum { PAUSE_MS = 500, ERRORS_BYTES_MAX = 64 << 10 };
@@ -34,7 +35,7 @@ static int capture(const struct cli_args *args, const struct cli_view *view, str
     if (saved < 0 || errors < 0)
         abort();
     (void)dup2(errors, STDERR_FILENO);
-    int r = view->render(view->arg, &inner, key);
+    int r = cli_gaps_verdict(&inner, view->render(view->arg, &inner, key));
     (void)dup2(saved, STDERR_FILENO);
     (void)close(saved);
     (void)fclose(inner.out);

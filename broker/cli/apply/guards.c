@@ -71,6 +71,7 @@ static int check_mirrors(struct apply_run *run)
 
 static void warn_of_trash(struct apply_run *run)
 {
+    CLI_GAPS_EXCUSED; /* only for advice */
     Kvorum__TrashList list = KVORUM__TRASH_LIST__INIT;
     Kvorum__TrashRequest request = KVORUM__TRASH_REQUEST__INIT;
     struct cli_request call = {.message = &request.base};
@@ -140,6 +141,7 @@ static int check_may_alter(struct apply_run *run)
 /* Why the caller may alter the cluster, or NULL. */
 static const Kvorum__AclCheckResponse *ask_about_caller(struct apply_run *run)
 {
+    CLI_GAPS_EXCUSED; /* the caller handles NULL */
     Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
     struct cli_request call = {.message = &request.base};
     KC_SET(&request, operation, KW_ACL_ALTER);

@@ -26,6 +26,7 @@ static void warn_of_override(int32_t node_id, const struct kw_describe_configs_r
 static void warn_of_overrides(struct cli_client *c, struct kb_arena *arena,
                               const struct cli_config_change *change)
 {
+    CLI_GAPS_EXCUSED; /* only for advice */
     struct kw_str keys[CLI_OPERANDS_MAX];
     c->deadline_ms = cli_now_ms() + DESCRIBE_WAIT_MS;
     if (cli_client_refresh(c, NULL, 0) < 0)

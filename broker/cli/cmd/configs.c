@@ -621,6 +621,7 @@ static int any_broker(struct cli_client *c, struct kb_arena *arena, struct cli_c
 /* The meaning of a key is known without a cluster, so the wait for one is short. */
 static bool cluster_responds(struct cli_client *c)
 {
+    CLI_GAPS_EXCUSED; /* a probe */
     uint64_t deadline_ms = c->deadline_ms;
     if (!CLI_GIVEN(c->args, timeout_ms))
         c->deadline_ms = cli_now_ms() + EXPLAIN_WAIT_MS;

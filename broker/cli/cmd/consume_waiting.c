@@ -108,6 +108,7 @@ static void report_topic(struct cli_client *c, struct kw_str name, const char *p
 
 void cli_report_waiting(const struct cli_args *args, const char *const *partitions)
 {
+    CLI_GAPS_EXCUSED; /* only for advice */
     struct cli_client c;
     int r = cli_client_open(&c, args);
     c.deadline_ms = cli_now_ms() + TIMEOUT_MS;

@@ -359,6 +359,7 @@ static void add_uncounted(json_t *plan, const char *text)
 json_t *cli_deletions_plan(struct cli_client *c, struct kb_arena *arena,
                            const struct cli_config_change *change, json_t *topics)
 {
+    CLI_GAPS_EXCUSED; /* the plan says what it could not count */
     struct survey s = {.client = c, .arena = arena, .change = change, .broker_id = -1};
     json_t *plan = json_array();
     const char *loss = NULL;

@@ -115,6 +115,7 @@ static int call_node(struct removal *r, size_t attempt)
 
 static int submit(struct removal *r)
 {
+    CLI_GAPS_EXCUSED; /* only the last attempt counts, and its failure is returned */
     static const char what[] = "cannot remove the directory";
     uint64_t deadline_ms = cli_now_ms() + (uint64_t)r->args->timeout_ms;
     bool in_doubt = false;

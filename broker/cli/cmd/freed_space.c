@@ -165,6 +165,7 @@ static void measure(struct cli_client *c, struct kb_arena *arena, struct item *i
 void cli_freed_estimate(struct cli_client *c, struct kb_arena *arena,
                         const struct cli_deletion *list, size_t count)
 {
+    CLI_GAPS_EXCUSED; /* the sum is then unknown */
     if (count == 0)
         return;
     struct item *items = kb_new_array(struct item, count);

@@ -102,6 +102,7 @@ void cli_local_retention_check_created(struct kw_str topic, const char *const *e
 static bool setting_of(struct cli_client *c, struct kb_arena *arena, const char *topic,
                        const char *key, const char *given, struct kw_str *ret)
 {
+    CLI_GAPS_EXCUSED; /* only for advice */
     const struct kw_describe_configs_response_result *all = NULL;
     *ret = kw_str_of(given);
     if (given != NULL)

@@ -17,6 +17,7 @@ static bool may_have_moves(const struct kw_metadata_response *m)
 
 struct cli_moving cli_moving_load(struct cli_client *c, struct kb_arena *arena)
 {
+    CLI_GAPS_EXCUSED; /* the response is then NULL, or has the error */
     const struct kw_list_partition_reassignments_request request = {.timeout_ms = WAIT_MS,
                                                                     .topics_count = -1};
     struct cli_request r = {.api_key = KW_API_LIST_PARTITION_REASSIGNMENTS, .request = &request};

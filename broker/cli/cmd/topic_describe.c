@@ -11,13 +11,13 @@
 #include "broker/admin/report/conditions.h"
 #include "broker/admin/report/mirrors.h"
 
-enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000 };
+enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000, CONFIGS_PER_REQUEST = 2000 };
 
 /* What is known of one partition, from several sources; those that do not answer leave gaps. */
 struct partition {
     const struct kw_metadata_response_partition *meta;
     const struct kw_describe_topic_partitions_response_partition *elr; /* NULL: not told */
-    const Kvorum__StatusPartition *status; /* its leader's, or else any replica's; NULL */
+    const Kvorum__StatusPartition *status; /* the leader's, or else any replica's; NULL */
     int64_t log_start;                     /* -1: not known */
     int64_t high_watermark;                /* -1: not known */
     int64_t last_stable;                   /* -1: not known */
@@ -33,21 +33,29 @@ struct topic {
     struct partition *partitions;
     int64_t size_bytes;   /* of all replicas that responded; -1: none did */
     int64_t remote_bytes; /* -1: it is not tiered */
-    size_t count;         /* that the filters let through */
+    size_t count;         /* partitions that pass the filters */
 };
 
+static int by_partition(const void *a, const void *b)
+{
+    const Kvorum__StatusPartition *x = *(void *const *)a, *y = *(void *const *)b;
+    const int r = strcmp(x->topic, y->topic);
+    return r != 0 ? r : (x->index > y->index) - (x->index < y->index);
+}
+
+/* The nodes' partitions must be sorted with by_partition. */
 static const Kvorum__StatusPartition *status_of(struct cli_cluster *cluster, int32_t node,
                                                 struct kw_str topic, int32_t index)
 {
     const struct cli_node *n = cli_cluster_node(cluster, node);
-    for (size_t i = 0; n != NULL && n->status != NULL && i < n->status->n_partitions; i++) {
-        /* The list of a single topic has the partition at its index. */
-        const Kvorum__StatusPartition *p =
-            n->status->partitions[((uint32_t)index + i) % n->status->n_partitions];
-        if (p->index == index && kw_str_is(topic, p->topic))
-            return p->has_log_end ? p : NULL;
-    }
-    return NULL;
+    char name[256];
+    if (n == NULL || n->status == NULL || n->status->n_partitions == 0)
+        return NULL;
+    (void)snprintf(name, sizeof(name), "%.*s", CLI_STR(topic));
+    const Kvorum__StatusPartition *key = &(Kvorum__StatusPartition){.topic = name, .index = index};
+    const Kvorum__StatusPartition *const *p =
+        bsearch(&key, n->status->partitions, n->status->n_partitions, sizeof(void *), by_partition);
+    return p != NULL && (*p)->has_log_end ? *p : NULL;
 }
 
 /* ---- gathering --------------------------------------------------------------------------------
@@ -60,11 +68,27 @@ static int by_index(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
+/* The topics to describe, by name. */
+struct topics {
+    struct topic *list;
+    size_t count;
+};
+
+static int by_name(const void *name, const void *t)
+{
+    return kw_str_compare(*(const struct kw_str *)name, ((const struct topic *)t)->meta->name);
+}
+
+static struct topic *find_topic(struct topics all, struct kw_str name)
+{
+    return bsearch(&name, all.list, all.count, sizeof(all.list[0]), by_name);
+}
+
 /* Eligible leaders, a page at a time. Brokers that do not tell leave the pointers NULL. */
 static void take_page(struct topic *t,
                       const struct kw_describe_topic_partitions_response_topic *got)
 {
-    for (int32_t k = 0; k < got->partitions_count; k++) {
+    for (int32_t k = 0; t != NULL && k < got->partitions_count; k++) {
         struct kw_metadata_response_partition meta = {
             .partition_index = got->partitions[k].partition_index};
         const struct partition key = {.meta = &meta};
@@ -74,51 +98,81 @@ static void take_page(struct topic *t,
     }
 }
 
-static void gather_elr(struct cli_client *c, struct kb_arena *arena, struct topic *t)
+static void gather_elr(struct cli_client *c, struct kb_arena *arena, struct topics all)
 {
-    struct kw_describe_topic_partitions_request request;
-    struct kw_describe_topic_partitions_request_topic topic;
-    struct kw_describe_topic_partitions_request_cursor cursor;
-    kw_describe_topic_partitions_request_init(&request);
-    kw_describe_topic_partitions_request_topic_init(&topic);
-    kw_describe_topic_partitions_request_cursor_init(&cursor);
-    topic.name = t->meta->name;
-    request.topics = &topic;
-    request.topics_count = 1;
-    request.response_partition_limit = PAGE_PARTITIONS;
-    for (int page = 0; page < PAGES_MAX; page++) {
+    struct kw_describe_topic_partitions_request request = {
+        .topics = kb_new_array(struct kw_describe_topic_partitions_request_topic, all.count),
+        .response_partition_limit = PAGE_PARTITIONS};
+    struct kw_describe_topic_partitions_request_cursor cursor = {0};
+    for (size_t i = 0; i < all.count; i++)
+        request.topics[request.topics_count++].name = all.list[i].meta->name;
+    for (int page = 0; all.count > 0 && page < PAGES_MAX; page++) {
         struct cli_request r = {.api_key = KW_API_DESCRIBE_TOPIC_PARTITIONS, .request = &request};
         if (cli_client_ask(c, arena, &r) < 0)
-            return;
+            break;
         const struct kw_describe_topic_partitions_response *got = r.response;
         for (int32_t i = 0; i < got->topics_count; i++)
-            take_page(t, &got->topics[i]);
+            take_page(find_topic(all, got->topics[i].name), &got->topics[i]);
         if (got->next_cursor == NULL)
-            return;
+            break;
         cursor.topic_name = got->next_cursor->topic_name;
         cursor.partition_index = got->next_cursor->partition_index;
         request.cursor = &cursor;
     }
+    (void)kb_free(request.topics);
 }
 
-static void gather_offsets(struct cli_client *c, struct kb_arena *arena, struct topic *t)
+static void gather_offsets(struct cli_client *c, struct kb_arena *arena, struct topics all)
 {
-    struct cli_offset *list = kb_new_array(struct cli_offset, t->count);
     static const int64_t kinds[] = {CLI_EARLIEST, CLI_LAST_STABLE,
                                     CLI_LATEST}; /* each is at most the next */
-    for (size_t kind = 0; kind < 3; kind++) {
-        for (size_t i = 0; i < t->count; i++)
-            list[i] = (struct cli_offset){.topic = t->meta->name,
-                                          .partition = t->partitions[i].meta->partition_index,
-                                          .timestamp = kinds[kind]};
-        cli_offsets_fetch(c, arena, list, t->count, false);
+    struct cli_offset *list = NULL;
+    size_t count = 0, capacity = 0;
+    for (const struct topic *t = all.list; t < all.list + all.count; t++) {
         for (size_t i = 0; i < t->count; i++) {
-            struct partition *p = &t->partitions[i];
-            int64_t *fields[] = {&p->log_start, &p->last_stable, &p->high_watermark};
-            *fields[kind] = list[i].result == 0 ? list[i].offset : -1;
+            kb_array_reserve(list, count, capacity);
+            list[count++] = (struct cli_offset){
+                .topic = t->meta->name, .partition = t->partitions[i].meta->partition_index};
+        }
+    }
+    for (size_t kind = 0; count > 0 && kind < 3; kind++) {
+        for (size_t i = 0; i < count; i++)
+            list[i].timestamp = kinds[kind];
+        cli_offsets_fetch(c, arena, list, count, false);
+        const struct cli_offset *got = list;
+        for (const struct topic *t = all.list; t < all.list + all.count; t++) {
+            for (struct partition *p = t->partitions; p < t->partitions + t->count; p++, got++) {
+                int64_t *fields[] = {&p->log_start, &p->last_stable, &p->high_watermark};
+                *fields[kind] = got->result == 0 ? got->offset : -1;
+            }
         }
     }
     (void)kb_free(list);
+}
+
+static void gather_configs(struct cli_client *c, struct kb_arena *arena, struct topics all)
+{
+    struct kw_describe_configs_request request = {
+        .resources = kb_new_array(struct kw_describe_configs_request_resource, all.count)};
+    for (size_t at = 0; at < all.count;) {
+        struct cli_request r = {.api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
+        for (request.resources_count = 0;
+             at < all.count && request.resources_count < CONFIGS_PER_REQUEST; at++)
+            request.resources[request.resources_count++] =
+                (struct kw_describe_configs_request_resource){
+                    .resource_type = CLI_CONFIG_TOPIC,
+                    .resource_name = all.list[at].meta->name,
+                    .configuration_keys_count = -1};
+        if (cli_client_ask(c, arena, &r) < 0)
+            break;
+        const struct kw_describe_configs_response *got = r.response;
+        for (int32_t i = 0; i < got->results_count; i++) {
+            struct topic *t = find_topic(all, got->results[i].resource_name);
+            if (t != NULL && got->results[i].error_code == KW_NONE)
+                t->configs = &got->results[i];
+        }
+    }
+    (void)kb_free(request.resources);
 }
 
 static void gather_status(struct cli_cluster *cluster, struct topic *t)
@@ -178,40 +232,96 @@ static int64_t remote_size(const struct topic *t)
     return is_tiered && sum <= INT64_MAX ? (int64_t)sum : -1;
 }
 
+static bool is_filtered(const struct cli_args *a)
+{
+    return a->topic.under_replicated || a->topic.unavailable || a->topic.under_min_isr ||
+           a->topic.at_min_isr;
+}
+
 static bool passes(const struct cli_args *a, const struct partition *p)
 {
     const struct kw_metadata_response_partition *m = p->meta;
-    bool any = a->topic.under_replicated || a->topic.unavailable || a->topic.under_min_isr ||
-               a->topic.at_min_isr;
-    return !any || (a->topic.under_replicated && m->isr_nodes_count < p->factor) ||
+    return !is_filtered(a) || (a->topic.under_replicated && m->isr_nodes_count < p->factor) ||
            (a->topic.unavailable && m->leader_id < 0) ||
            (a->topic.under_min_isr && m->isr_nodes_count < p->min_isr) ||
            (a->topic.at_min_isr && m->isr_nodes_count == p->min_isr);
 }
 
-/* Everything about one topic; partitions that the filters hold back are left out. */
-static void gather_topic(struct cli_client *c, struct kb_arena *arena, struct cli_cluster *cluster,
-                         struct topic *t)
+/* Leaves out what the filters hold back. With `in_doubt`, a partition stays while only its topic's
+ * configs can decide. Returns whether one has stayed for that reason. */
+static bool filter(const struct cli_args *args, struct topics *all, bool in_doubt)
 {
-    char *name = kb_strndup(t->meta->name.data, (size_t)t->meta->name.size);
-    size_t kept = 0;
-    t->count = (size_t)t->meta->partitions_count;
-    t->partitions = kb_new_array(struct partition, t->count);
-    for (size_t i = 0; i < t->count; i++)
-        t->partitions[i] = (struct partition){.meta = &t->meta->partitions[i], .min_isr = -1};
-    qsort(t->partitions, t->count, sizeof(t->partitions[0]), by_index);
-    (void)cli_topic_configs(c, arena, name, &t->configs);
-    (void)kb_free(name);
-    gather_status(cluster, t);
-    t->size_bytes = total_size(cluster, t->meta);
-    t->remote_bytes = remote_size(t);
-    for (size_t i = 0; i < t->count; i++) {
-        if (passes(c->args, &t->partitions[i]))
-            t->partitions[kept++] = t->partitions[i];
+    const bool needs_min_isr = in_doubt && (args->topic.under_min_isr || args->topic.at_min_isr);
+    bool doubts = false;
+    size_t topics = 0;
+    for (struct topic *t = all->list; t < all->list + all->count; t++) {
+        size_t kept = 0;
+        for (const struct partition *p = t->partitions; p < t->partitions + t->count; p++) {
+            doubts |= needs_min_isr && p->min_isr < 0;
+            if (passes(args, p) || (needs_min_isr && p->min_isr < 0))
+                t->partitions[kept++] = *p;
+        }
+        t->count = kept;
+        if (kept > 0 || !is_filtered(args))
+            all->list[topics++] = *t;
+        else
+            (void)kb_free(t->partitions);
     }
-    t->count = kept;
-    gather_elr(c, arena, t);
-    gather_offsets(c, arena, t);
+    all->count = topics;
+    return doubts;
+}
+
+/* What the metadata and the nodes' status say, without further requests. */
+static struct topics list_topics(struct cli_client *c, struct cli_cluster *cluster,
+                                 struct cli_moving moving)
+{
+    const struct cli_args *args = c->args;
+    size_t count = 0;
+    const struct kw_metadata_response_topic **sorted = cli_topics_sorted(
+        c, args->internal || args->operands_count > 0 || is_filtered(args), &count);
+    struct topics all = {kb_new_array(struct topic, count + 1)};
+    for (const struct cli_node *n = cluster->nodes; n < cluster->nodes + cluster->nodes_count;
+         n++) {
+        if (n->status != NULL && n->status->n_partitions > 0)
+            qsort(n->status->partitions, n->status->n_partitions, sizeof(void *), by_partition);
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (!cli_topic_is_named(args, sorted[i]->name))
+            continue;
+        struct topic *t = &all.list[all.count++];
+        *t = (struct topic){
+            .moving = moving, .meta = sorted[i], .count = (size_t)sorted[i]->partitions_count};
+        t->partitions = kb_new_array(struct partition, t->count);
+        for (size_t k = 0; k < t->count; k++)
+            t->partitions[k].meta = &t->meta->partitions[k];
+        qsort(t->partitions, t->count, sizeof(t->partitions[0]), by_index);
+        gather_status(cluster, t);
+        t->size_bytes = total_size(cluster, t->meta);
+        t->remote_bytes = remote_size(t);
+    }
+    (void)kb_free(sorted);
+    return all;
+}
+
+/* Each request covers all topics. The leaders come last, because a dead one uses up the time. */
+static struct topics gather(struct cli_client *c, struct kb_arena *arena,
+                            struct cli_cluster *cluster)
+{
+    struct topics all = list_topics(c, cluster, cli_moving_load(c, arena));
+    const uint64_t mark = cli_gaps_mark();
+    const bool filters_by_configs = filter(c->args, &all, true);
+    gather_configs(c, arena, all);
+    /* The configs of a topic that is denied, or has just been deleted, are shown as unknown. */
+    cli_gaps_expect(mark, KW_UNKNOWN_TOPIC_OR_PARTITION);
+    if (!filters_by_configs)
+        cli_gaps_expect(mark, KW_TOPIC_AUTHORIZATION_FAILED);
+    for (size_t i = 0; i < all.count; i++)
+        gather_status(cluster, &all.list[i]);
+    (void)filter(c->args, &all, false);
+    CLI_GAPS_EXCUSED; /* these values are shown as unknown */
+    gather_elr(c, arena, all);
+    gather_offsets(c, arena, all);
+    return all;
 }
 
 /* ---- one replica ------------------------------------------------------------------------------
@@ -241,7 +351,7 @@ static struct replica replica_of(struct cli_cluster *cluster, const struct topic
         r.durable = peer->durable;
         r.left_reason = peer->left_reason;
     }
-    if (own != NULL) { /* its own word is the newest */
+    if (own != NULL) { /* the replica's own report is the newest */
         r.log_end = own->log_end;
         r.durable = own->durable;
     }
@@ -321,6 +431,9 @@ static void finish_row(const struct cli_args *args, struct cli_cluster *cluster,
 
 static void print_configs(const struct cli_args *args, const struct topic *t)
 {
+    if (t->configs == NULL)
+        cli_say(args, "  the configs are unknown. See: %s",
+                KW_COMMAND("kvorum config get topic %.*s", CLI_STR(t->meta->name)));
     for (int32_t i = 0; t->configs != NULL && i < t->configs->configs_count; i++) {
         const struct kw_describe_configs_response_config *w = &t->configs->configs[i];
         if (!cli_config_is_default(w))
@@ -457,7 +570,7 @@ static json_t *partition_json(struct cli_cluster *cluster, const struct topic *t
 static json_t *topic_json(struct cli_cluster *cluster, const struct topic *t)
 {
     json_t *partitions = json_array();
-    json_t *configs = json_array();
+    json_t *configs = t->configs != NULL ? json_array() : json_null();
     for (size_t i = 0; i < t->count; i++)
         (void)json_array_append_new(partitions, partition_json(cluster, t, &t->partitions[i]));
     for (int32_t i = 0; t->configs != NULL && i < t->configs->configs_count; i++)
@@ -489,36 +602,22 @@ static void describe(struct cli_client *c, struct kb_arena *arena, struct cli_cl
                      FILE *key)
 {
     const struct cli_args *args = c->args;
-    size_t count = 0;
-    size_t printed = 0;
-    struct cli_moving moving = cli_moving_load(c, arena);
-    json_t *list = json_array();
-    json_t *mirrored = cli_mirrored_topics_json(cluster);
-    bool filtered = args->topic.under_replicated || args->topic.unavailable ||
-                    args->topic.under_min_isr || args->topic.at_min_isr;
-    const struct kw_metadata_response_topic **topics =
-        cli_topics_sorted(c, args->internal || args->operands_count > 0 || filtered, &count);
-    for (size_t i = 0; i < count; i++) {
-        struct topic t = {.moving = moving, .meta = topics[i]};
-        if (!cli_topic_is_named(args, t.meta->name))
-            continue;
-        t.mirror = json_object_getn(mirrored, t.meta->name.data, (size_t)t.meta->name.size);
-        gather_topic(c, arena, cluster, &t);
-        if (t.count > 0 || !filtered) {
-            json_t *report = cli_row_add(list, "o", topic_json(cluster, &t));
-            if (!args->json && printed++ > 0)
-                (void)fputc('\n', args->out);
-            if (!args->json)
-                print_topic(args, cluster, &t, json_object_get(report, "partitions"));
-        }
-        key_of(&t, key);
-        (void)kb_free(t.partitions);
+    const struct topics all = gather(c, arena, cluster);
+    json_auto_t *list = json_array();
+    json_auto_t *mirrored = cli_mirrored_topics_json(cluster);
+    for (struct topic *t = all.list; t < all.list + all.count; t++) {
+        t->mirror = json_object_getn(mirrored, t->meta->name.data, (size_t)t->meta->name.size);
+        json_t *report = cli_row_add(list, "o", topic_json(cluster, t));
+        if (!args->json && t > all.list)
+            (void)fputc('\n', args->out);
+        if (!args->json)
+            print_topic(args, cluster, t, json_object_get(report, "partitions"));
+        key_of(t, key);
+        (void)kb_free(t->partitions);
     }
     if (args->json)
         cli_json_print(args, json_pack("{s:O}", "topics", list));
-    json_decref(mirrored);
-    json_decref(list);
-    (void)kb_free(topics);
+    (void)kb_free(all.list);
 }
 
 static int render(const struct cli_args *args, FILE *key)

@@ -27,6 +27,7 @@ static void take_groups(const struct kw_offset_fetch_response *got, json_t *name
 struct groups {
     struct cli_listed_group *list;
     size_t count;
+    bool complete;
 };
 
 /* Asks one coordinator about its groups from *next on, and moves *next past them. */
@@ -134,15 +135,21 @@ static json_t *describe_topic(struct cli_client *c, struct kb_arena *arena,
                                                            : NULL;
     int32_t partitions = t != NULL ? t->partitions_count : 0;
     uint64_t bytes = live != NULL ? cli_trash_size(trash, live) : 0;
-    json_t *names = t != NULL ? groups_of(c, arena, groups, t) : json_array();
-    kb_buf_printf(text, "\"%s\" (%d partition%s", name, partitions, CLI_PLURAL(partitions));
+    const uint64_t mark = cli_gaps_mark();
+    json_auto_t *names = t != NULL ? groups_of(c, arena, groups, t) : json_array();
+    const bool knows_groups = !cli_gaps_excuse(mark) && groups->complete;
+    if (c->metadata == NULL)
+        kb_buf_printf(text, "\"%s\" (its partitions are unknown", name);
+    else
+        kb_buf_printf(text, "\"%s\" (%d partition%s", name, partitions, CLI_PLURAL(partitions));
     if (live != NULL)
         kb_buf_printf(text, "; %s on all replicas", CLI_BYTES_TEXT(bytes));
     describe_groups(names, text);
-    kb_buf_append_str(text, ")");
-    return json_pack("{s:i, s:o, s:o, s:s?}", "partitions", partitions, "size_bytes",
+    kb_buf_append_str(text, knows_groups ? ")" : "; not all groups could be checked)");
+    return json_pack("{s:o, s:o, s:O, s:b, s:s?}", "partitions",
+                     cli_number_json(c->metadata != NULL, partitions), "size_bytes",
                      live != NULL ? json_integer((json_int_t)bytes) : json_null(), "groups", names,
-                     "also_lost", what_else_is_lost(name));
+                     "groups_complete", knows_groups, "also_lost", what_else_is_lost(name));
 }
 
 char *cli_topic_rm_plan(struct cli_client *c, struct kb_arena *arena, json_t **ret_json)
@@ -151,13 +158,13 @@ char *cli_topic_rm_plan(struct cli_client *c, struct kb_arena *arena, json_t **r
     struct cli_trash trash = {0};
     struct groups groups = {0};
     struct kb_buf text = {0};
+    CLI_GAPS_EXCUSED; /* the plan says what is unknown */
     if (cli_is_kvorum(c, arena) &&
         cli_trash_load(c, arena, args->operands, args->operands_count, &trash) != CLI_OK)
         trash = (struct cli_trash){0};
-    (void)cli_groups_list(c, arena, &groups.list, &groups.count);
+    groups.complete = cli_groups_list(c, arena, &groups.list, &groups.count) == CLI_OK;
     cli_client_renew(c);
-    if (cli_client_refresh(c, NULL, -1) < 0)
-        groups.count = 0;
+    groups.complete &= cli_client_refresh(c, NULL, -1) == 0;
     *ret_json = json_object();
     kb_buf_append_str(&text, "This deletes ");
     for (size_t i = 0; i < args->operands_count; i++) {

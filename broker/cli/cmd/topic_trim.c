@@ -98,6 +98,7 @@ static int plan_item(struct trim *t, struct item *item, const struct cli_offset 
 /* False also if the user may not read the config: trimming needs only Delete on the topic. */
 static bool is_only_compacted(const struct trim *t, struct kw_str topic)
 {
+    CLI_GAPS_EXCUSED; /* the leader refuses such a topic too */
     struct kw_str key = KW_STR("cleanup.policy");
     struct kw_describe_configs_request_resource resource = {.resource_type = CLI_CONFIG_TOPIC,
                                                             .resource_name = topic,

@@ -283,7 +283,6 @@ static int alter_one(struct cli_client *c, struct kb_arena *arena, const char *n
     const struct cli_config_resource target = {
         .type = CLI_CONFIG_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
     int r = CLI_OK;
-    cli_client_renew(c);
     if (args->configs_count > 0)
         r = (validate_only ? cli_configs_validate : cli_configs_change)(
             c, arena, &target, args->configs, args->configs_count);
@@ -381,6 +380,7 @@ static int alter(struct cli_client *c, struct kb_arena *arena)
     json_auto_t *topics = topics_to_alter(c);
     r = cli_deletions_are_shown(c->args) ? plan_alter(c, arena, topics)
                                          : confirm_alter(c->args, topics, NULL);
+    cli_client_renew(c); /* there may have been a question */
     if (r == CLI_OK && !c->args->dry_run)
         r = alter_each(c, arena, topics);
     return r;

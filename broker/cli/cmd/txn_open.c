@@ -329,6 +329,7 @@ static void scan_unstable(struct scan *s, struct cli_offset *list, size_t count)
 {
     struct cli_client *c = s->client;
     int64_t *ends = kb_new_array(int64_t, count);
+    const uint64_t mark = cli_gaps_mark();
     cli_offsets_fetch(c, s->arena, list, count, false);
     for (size_t i = 0; i < count; i++) {
         ends[i] = list[i].result == 0 ? list[i].offset : INT64_MAX;
@@ -336,6 +337,7 @@ static void scan_unstable(struct scan *s, struct cli_offset *list, size_t count)
     }
     cli_client_renew(c);
     cli_offsets_fetch(c, s->arena, list, count, false);
+    (void)cli_gaps_excuse(mark); /* a partition without offsets is scanned */
     for (size_t i = 0; i < count; i++) {
         if (list[i].result == 0 && list[i].offset >= ends[i])
             continue;

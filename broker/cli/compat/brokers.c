@@ -70,6 +70,7 @@ static int list_versions(struct cli_client *c, struct kb_arena *arena)
                                            .api_key = KW_API_API_VERSIONS,
                                            .version_cap = API_VERSIONS_CAP,
                                            .request = &request};
+    CLI_GAPS_EXCUSED; /* like Kafka's tool, this prints each broker's error */
     (void)cli_client_call(c, arena, requests, count);
     for (size_t i = 0; i < count; i++)
         print_broker(&c->metadata->brokers[i], &requests[i]);
@@ -132,6 +133,7 @@ static void print_controllers(const struct kw_describe_cluster_response *got)
 /* Needs no broker, because Compose files start their brokers after this check. */
 static int describe_controllers(struct cli_client *c, struct kb_arena *arena, unsigned action)
 {
+    CLI_GAPS_EXCUSED; /* only the last attempt counts, and its failure is returned */
     static const char what[] = "cannot describe the controllers";
     const struct kw_describe_cluster_request request = {.endpoint_type = ENDPOINT_CONTROLLERS};
     struct cli_request r = {.api_key = KW_API_DESCRIBE_CLUSTER, .request = &request};

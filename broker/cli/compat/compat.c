@@ -40,11 +40,12 @@ static int run(struct compat_line *line)
     args.client_id = compat_text(line, "client.id", NULL);
     args.timeout_ms = compat_millis(line, "default.api.timeout.ms",
                                     compat_millis(line, "request.timeout.ms", TIMEOUT_MS));
+    args.timeout_advice = ". To wait longer, raise default.api.timeout.ms";
     if (*args.bootstrap == '\0' && !compat_require(line, "bootstrap-server"))
         return CLI_USAGE;
     int r = cli_credentials_load(&args, line->properties);
     if (r == CLI_OK)
-        r = line->tool->run(line, &args);
+        r = cli_gaps_verdict(&args, line->tool->run(line, &args));
     (void)cli_security_free(args.security);
     return r;
 }

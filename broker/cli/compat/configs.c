@@ -57,7 +57,11 @@ static bool list_configured(struct cli_client *c, struct kb_arena *arena, int8_t
     const struct kw_list_config_resources_request rq = {.resource_types = &type,
                                                         .resource_types_count = 1};
     struct cli_request call = {.api_key = KW_API_LIST_CONFIG_RESOURCES, .request = &rq};
-    if (cli_client_ask(c, arena, &call) < 0)
+    const uint64_t mark = cli_gaps_mark();
+    const int result = cli_client_ask(c, arena, &call);
+    cli_gaps_expect(mark, -EPROTONOSUPPORT);
+    cli_gaps_expect(mark, KW_CLUSTER_AUTHORIZATION_FAILED);
+    if (result < 0)
         return false;
     const struct kw_list_config_resources_response *got = call.response;
     for (int32_t i = 0; i < got->config_resources_count; i++)

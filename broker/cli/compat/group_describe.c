@@ -140,6 +140,7 @@ static void print_group(const struct compat_line *line, struct cli_client *c,
     } else if (compat_has(line, "members")) {
         print_members(g, compat_has(line, "verbose"));
     } else {
+        CLI_GAPS_EXCUSED; /* the lag is then a dash */
         cli_group_ends(c, arena, g, false);
         print_offsets(g);
     }

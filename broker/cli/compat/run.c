@@ -14,6 +14,7 @@ int compat_connect(struct cli_client *c, const struct cli_args *args)
     if (r != CLI_OK)
         return r;
     do {
+        CLI_GAPS_EXCUSED; /* only the last attempt counts */
         failed.result = cli_client_refresh(c, NULL, -1);
         if (failed.result == 0 && c->metadata->brokers_count > 0) {
             cli_client_renew(c);

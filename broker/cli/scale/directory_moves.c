@@ -239,6 +239,7 @@ static int submit(struct scale *s, struct scale_state *now, struct scale_directo
             .path = moves[i]->to, .topics = &topics[i], .topics_count = 1};
     }
     s->client.deadline_ms = cli_now_ms() + (uint64_t)s->args->timeout_ms;
+    CLI_GAPS_EXCUSED; /* the next round repeats what has not started */
     (void)cli_client_call(&s->client, &now->responses, &call, 1);
     const struct kw_alter_replica_log_dirs_response *got = call.response;
     for (int32_t t = 0; got != NULL && t < got->results_count; t++) {

@@ -164,17 +164,21 @@ int scale_call(struct scale *s, struct kb_arena *arena, struct scale_call *call)
     uint64_t give_up_ms = cli_now_ms() + scale_patience_ms(s) / 10 * 9;
     struct cli_request r = {.api_key = call->api_key, .request = call->request};
     struct scale_error error = {0};
+    const uint64_t mark = cli_gaps_mark();
     int result = 0;
     for (;;) {
         s->client.deadline_ms = cli_now_ms() + (uint64_t)s->args->timeout_ms;
+        (void)cli_gaps_excuse(mark); /* only the last attempt counts */
         result = cli_client_ask(&s->client, arena, &r);
         if (result == 0) {
             error = call->error_of(r.response);
             result = error.code == KW_UNKNOWN_SERVER_ERROR ? -EPROTO : error.code;
         }
         call->response = r.response;
-        if (result == 0)
+        if (result == 0) {
+            (void)cli_gaps_excuse(mark); /* error_of has expected them */
             return CLI_OK;
+        }
         if (!cli_retriable(result) || cli_now_ms() >= give_up_ms || (result < 0 && !s->started))
             break;
         if (!back_off(s))

@@ -270,6 +270,7 @@ static void count_missing(struct scale_partition *p)
 /* A broker that does not respond counts as down. */
 static void load_sizes(struct scale *s, struct scale_state *state)
 {
+    CLI_GAPS_EXCUSED; /* such a broker counts as down */
     const struct kw_describe_log_dirs_request request = {.topics_count = -1,
                                                          .include_volume_ids = true};
     struct cli_request *calls = kb_new_array(struct cli_request, state->brokers_count);

@@ -330,6 +330,7 @@ static void list_nodes(struct doctor *d)
 
 int cli_doctor(struct cli_client *c, struct kb_arena *arena)
 {
+    CLI_GAPS_EXCUSED; /* each finding says whether it is unknown */
     struct doctor d = {c, arena, {.summary = true, .storage = true, .with_mirrors = true}};
     uint64_t start_ms = cli_now_ms();
     int r = cli_cluster_gather(c->args, false, &d.cluster);

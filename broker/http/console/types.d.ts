@@ -120,7 +120,7 @@ interface Partition {
 }
 interface Config { name: string; value: string | null; source: string }
 interface Topic {
-  partitions: Partition[]; configs: Config[]; mirror: { name: string } | null; size_bytes: number | null; remote_bytes: number | null;
+  partitions: Partition[]; configs: Config[] | null; mirror: { name: string } | null; size_bytes: number | null; remote_bytes: number | null;
 }
 interface TopicContents { name: string; offsets: number | null; cleanup_policy: string | null }
 

@@ -96,6 +96,7 @@ static void note_sizes(const struct kw_describe_log_dirs_response_result *dir,
 /* Sets the size and directory of each replica, if the broker responds. */
 static void ask_for_sizes(struct cli_client *c, int32_t id, const json_t *replicas)
 {
+    CLI_GAPS_EXCUSED; /* the sizes are then null */
     const struct kw_describe_log_dirs_request request = {.topics_count = -1};
     struct cli_request r = {
         .node_id = id, .api_key = KW_API_DESCRIBE_LOG_DIRS, .request = &request};

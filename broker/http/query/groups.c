@@ -23,6 +23,7 @@ struct walk {
     struct cli_client *client;
     struct http_groups *groups;
     uint64_t until_ms;
+    uint64_t mark; /* of the gaps */
     bool ended;
     json_t *with_members; /* the ids from the first listing, which the second one repeats */
     /* The groups that are loaded, but not visited yet. */
@@ -70,7 +71,7 @@ static void keep(struct walk *w, struct cli_group *g)
 static void visit_part(struct walk *w)
 {
     struct http_groups *groups = w->groups;
-    groups->incomplete |= !cli_groups_ends(w->client, &w->arena, w->list, w->count);
+    cli_groups_ends(w->client, &w->arena, w->list, w->count);
     groups->unknown_ages += cli_groups_ages(w->client, &w->arena, w->list, w->count).unknown;
     for (size_t i = 0; i < w->count && !w->ended; i++)
         w->ended = !groups->visit(groups->arg, &w->list[i]);
@@ -95,7 +96,7 @@ static void load(struct walk *w, const struct cli_listed_group *listed, size_t c
     if (count == 0 || !goes_on(w))
         return;
     if (w->client->metadata == NULL && cli_client_refresh(w->client, NULL, -1) < 0) {
-        w->ended = w->groups->incomplete = true;
+        w->ended = true;
         return;
     }
     struct cli_group *loaded = cli_groups_load(w->client, &w->arena, listed, count, false);
@@ -112,7 +113,6 @@ static void take_listing(struct walk *w, int32_t node_id, const struct kw_list_g
 {
     struct cli_listed_group listed[LOAD_GROUPS];
     size_t count = 0;
-    w->groups->incomplete |= got == NULL || got->error_code != KW_NONE;
     for (int32_t i = 0; got != NULL && i < got->groups_count; i++) {
         const struct kw_str id = got->groups[i].group_id;
         if (json_object_getn(w->with_members, id.data, (size_t)id.size) != NULL)
@@ -164,6 +164,7 @@ static struct walk begin(struct cli_client *c, struct http_groups *groups)
 {
     struct walk w = {.client = c,
                      .groups = groups,
+                     .mark = cli_gaps_mark(),
                      .until_ms = cli_now_ms() + TOTAL_MS,
                      .with_members = json_object()};
     kb_arena_init(&w.arena, CLI_ARENA_BYTES);
@@ -174,6 +175,7 @@ static void end(struct walk *w)
 {
     if (w->count > 0)
         visit_part(w);
+    w->groups->incomplete |= cli_gaps_excuse(w->mark);
     kb_arena_release(&w->arena);
     json_decref(w->with_members);
 }
@@ -201,7 +203,9 @@ int http_groups_visit_all(struct cli_client *c, struct http_groups *groups)
                               .error_of = list_error};
     bool listed = false;
     init_request(&request, states, true);
+    const uint64_t mark = cli_gaps_mark();
     int r = cli_broadcast(c, &arena, &b);
+    groups->incomplete |= cli_gaps_excuse(mark);
     struct walk w = begin(c, groups);
     for (size_t i = 0; i < b.count; i++)
         take_listing(&w, b.calls[i].node_id, b.calls[i].response, true);

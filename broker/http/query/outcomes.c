@@ -105,6 +105,7 @@ static bool decide_stable(struct partition *p)
 static const struct kw_describe_producers_response_partition *
 describe_producers(struct http_reader *rd, struct kb_arena *arena, int32_t partition)
 {
+    CLI_GAPS_EXCUSED; /* the outcome is then unknown */
     struct kw_describe_producers_request_topic topic = {.name = kw_str_of(rd->topic),
                                                         .partition_indexes = &partition,
                                                         .partition_indexes_count = 1};

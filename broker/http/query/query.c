@@ -146,6 +146,7 @@ static void respond(const struct query *q, const json_t *request)
     if (code == CLI_OK)
         code = q != NULL ? run_query(q, &args, json_object_get(request, "params"))
                          : http_make_change(&args, json_object_get(request, "change"));
+    code = cli_gaps_verdict(&args, code);
     (void)fclose(args.out);
     args.out = stdout;
     enum http_status status = status_of(code, q != NULL && q->run != http_query_plan);
@@ -171,6 +172,7 @@ static void print_registry_error(int status, int code, const char *message)
 
 static void respond_as_registry(struct cli_client *client, const json_t *request)
 {
+    CLI_GAPS_EXCUSED; /* the response has the registry's error */
     const struct http_registry_request rest = http_registry_request_of(request);
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct cli_registry r = {.client = client, .arena = &arena};

@@ -156,6 +156,7 @@ bool http_reader_fetch_failed(struct http_reader *rd, const struct http_fetch *f
 /* A new array, with an element for each of the first `count` ranges that has no offsets. */
 static struct cli_offset *list_offsets(struct http_reader *rd, size_t count, int64_t timestamp)
 {
+    CLI_GAPS_EXCUSED; /* the page has each partition's error */
     struct cli_offset *list = kb_new_array(struct cli_offset, count);
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     size_t used = 0;
@@ -253,6 +254,7 @@ static int take_response(struct http_fetch *f, const struct cli_request *r)
 void http_reader_fetch(struct http_reader *rd, struct kb_arena *arena, struct http_fetch *fetches,
                        size_t count)
 {
+    CLI_GAPS_EXCUSED; /* the page has each partition's error */
     struct fetch_request bodies[HTTP_FETCHES_MAX];
     struct cli_request requests[HTTP_FETCHES_MAX] = {0};
     KB_ASSERT(count <= HTTP_FETCHES_MAX);

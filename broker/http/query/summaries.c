@@ -68,6 +68,7 @@ static int print_contents(struct cli_client *c, struct kb_arena *arena)
     int r = cli_refresh_for(c, "cannot list topics", NULL, 0);
     if (r != CLI_OK)
         return r;
+    CLI_GAPS_EXCUSED; /* such values are null */
     json_auto_t *policies = cleanup_policies(c, arena);
     struct cli_offset *starts = list_offsets(c, arena, CLI_EARLIEST);
     struct cli_offset *ends = list_offsets(c, arena, CLI_LATEST);
@@ -118,8 +119,8 @@ static json_t *open_json(const struct kw_describe_transactions_response_transact
                      t->transaction_timeout_ms, "topics", topics);
 }
 
-/* Append the open transactions of one coordinator. False if some could not be described. */
-static bool describe_open(struct cli_client *c, struct kb_arena *arena, int32_t node_id,
+/* Append the open transactions of one coordinator. */
+static void describe_open(struct cli_client *c, struct kb_arena *arena, int32_t node_id,
                           const struct cli_listed_txn *txns, size_t count, json_t *list)
 {
     struct kw_describe_transactions_request request = {
@@ -131,30 +132,31 @@ static bool describe_open(struct cli_client *c, struct kb_arena *arena, int32_t 
             request.transactional_ids[request.transactional_ids_count++] =
                 txns[i].about->transactional_id;
     }
-    bool complete = request.transactional_ids_count == 0 || cli_client_call(c, arena, &r, 1) == 0;
+    if (request.transactional_ids_count > 0)
+        (void)cli_client_call(c, arena, &r, 1);
     const struct kw_describe_transactions_response *got = r.response;
     for (int32_t i = 0; got != NULL && i < got->transaction_states_count; i++) {
         const struct kw_describe_transactions_response_transaction_state *t =
             &got->transaction_states[i];
-        complete = complete && t->error_code == KW_NONE;
         if (is_open(t->transaction_state) && t->transaction_start_time_ms >= 0)
             (void)json_array_append_new(list, open_json(t));
     }
     (void)kb_free(request.transactional_ids);
-    return complete;
 }
 
 static int print_open_transactions(struct cli_client *c, struct kb_arena *arena)
 {
     struct cli_listed_txn *txns = NULL;
     size_t count = 0;
+    const uint64_t mark = cli_gaps_mark();
     int r = cli_txns_list(c, arena, -1, &txns, &count);
     if (r != CLI_OK && count == 0)
         return r;
     bool complete = r == CLI_OK && !http_lacks_coordinator(c, "__transaction_state");
     json_t *list = json_array();
     for (int32_t i = 0; c->metadata != NULL && i < c->metadata->brokers_count; i++)
-        complete &= describe_open(c, arena, c->metadata->brokers[i].node_id, txns, count, list);
+        describe_open(c, arena, c->metadata->brokers[i].node_id, txns, count, list);
+    complete &= !cli_gaps_excuse(mark);
     cli_json_print(c->args, json_pack("{s:o, s:b}", "transactions", list, "complete", complete));
     return CLI_OK;
 }

@@ -110,6 +110,7 @@ int cli_acl_check(struct cli_client *c, struct kb_arena *arena)
     for (int32_t i = 0; resp == NULL && i < c->metadata->brokers_count; i++) {
         struct cli_request call = {.node_id = c->metadata->brokers[i].node_id,
                                    .message = &req.base};
+        CLI_GAPS_EXCUSED; /* any broker will do */
         (void)cli_client_call(c, arena, &call, 1);
         resp = call.response;
     }

@@ -12,6 +12,7 @@ static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY
 
 enum cli_acl_openness cli_acls_openness(struct cli_client *c, struct kb_arena *arena)
 {
+    CLI_GAPS_EXCUSED; /* CLI_ACLS_UNKNOWN */
     if (cli_client_refresh(c, NULL, 0) < 0 || c->metadata->brokers_count == 0)
         return CLI_ACLS_UNKNOWN;
     int32_t node_id = c->metadata->brokers[0].node_id;

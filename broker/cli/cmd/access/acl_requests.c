@@ -123,6 +123,7 @@ int cli_acls_delete(struct cli_client *c, struct kb_arena *arena,
 
 bool cli_acls_are_disabled(struct cli_client *c, struct kb_arena *arena)
 {
+    CLI_GAPS_EXCUSED; /* a probe */
     const struct kw_acl filter = {.resource = KW_ACL_CLUSTER,
                                   .pattern = KW_ACL_ANY,
                                   .operation = KW_ACL_ANY,
@@ -135,6 +136,7 @@ bool cli_acls_are_disabled(struct cli_client *c, struct kb_arena *arena)
 bool cli_acls_hide_nothing(struct cli_client *c, struct kb_arena *arena,
                            enum kw_acl_resource resource)
 {
+    CLI_GAPS_EXCUSED; /* in doubt, ACLs may hide something */
     Kvorum__AclCheckRequest request = KVORUM__ACL_CHECK_REQUEST__INIT;
     KC_SET(&request, operation, KW_ACL_DESCRIBE);
     KC_SET(&request, resource_type, resource);

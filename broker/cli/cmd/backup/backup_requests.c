@@ -122,6 +122,7 @@ static const void *poll_node(struct cli_backup_run *run, int32_t node_id, Protob
 
 const Kvorum__BackupResponse *cli_backup_poll_node(struct cli_backup_run *run, int32_t node_id)
 {
+    CLI_GAPS_EXCUSED; /* the caller polls again, or shows no progress */
     Kvorum__BackupRequest request = simple_request(KVORUM__BACKUP_REQUEST__ACTION_STATUS);
     run->client.deadline_ms = cli_now_ms() + POLL_REQUEST_MS;
     /* The refresh also teaches the client the other brokers, in case its first broker fails. */
@@ -143,6 +144,7 @@ const Kvorum__BackupResponse *cli_backup_poll(struct cli_backup_run *run, bool *
 
 const Kvorum__RestoreResponse *cli_restore_poll(struct cli_backup_run *run)
 {
+    CLI_GAPS_EXCUSED; /* the caller polls again, or shows no progress */
     Kvorum__RestoreRequest request = KVORUM__RESTORE_REQUEST__INIT;
     request.action_case = KVORUM__RESTORE_REQUEST__ACTION_STATUS;
     request.status = true;

@@ -234,6 +234,7 @@ static int make_plan(struct cli_client *c, struct kb_arena *arena, struct reset 
     int r = CLI_OK;
     if (expected->fingerprint != NULL)
         reset->kind = CLI_RESET_OFFSET;
+    size_t unknown = 0;
     cli_group_ends(c, arena, &p->group, true);
     find_times(c, arena, reset, &p->group, found);
     p->targets = kb_new_array(int64_t, p->group.count);
@@ -246,14 +247,17 @@ static int make_plan(struct cli_client *c, struct kb_arena *arena, struct reset 
             p->targets[i] = found[i].result == 0 ? target_of(reset, found[i].offset, row) : -1;
         if (p->targets[i] >= 0)
             continue;
-        if (row->log_end < 0 || found[i].result != 0)
-            cli_error("%.*s-%d: its leader does not respond, so its offsets are unknown "
-                      "(LEADER_NOT_AVAILABLE). See: kvorum status",
-                      CLI_STR(row->topic), row->partition);
-        else
+        const bool is_unknown = row->log_start < 0 || row->log_end < 0 || found[i].result != 0;
+        unknown += is_unknown;
+        if (!is_unknown)
             cli_error("%.*s-%d: the group has no offset to shift from. Use --to-offset",
                       CLI_STR(row->topic), row->partition);
         r = CLI_FAILED;
+    }
+    if (unknown > 0) {
+        cli_error("the offsets of %zu partition%s are unknown, so nothing can be reset", unknown,
+                  CLI_PLURAL(unknown));
+        (void)cli_gaps_verdict(c->args, CLI_OK); /* says why */
     }
     (void)kb_free(found);
     return r;

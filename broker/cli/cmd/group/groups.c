@@ -186,6 +186,7 @@ static int describe_one(struct cli_client *c, struct kb_arena *arena, const char
         cli_group_release(&g);
         return cli_group_missing(c, arena, name);
     }
+    CLI_GAPS_EXCUSED; /* the lag is then unknown */
     if (g.count > 0)
         (void)cli_client_refresh(c, NULL, -1); /* leaders, for the ends of the logs */
     cli_group_ends(c, arena, &g, false);
@@ -262,9 +263,10 @@ int cli_group_ls(struct cli_client *c, struct kb_arena *arena)
         if (cli_name_matches(c->args, list[i].group->group_id))
             list[count++] = list[i];
     }
+    CLI_GAPS_EXCUSED; /* members and lag are then unknown */
     struct cli_group *groups = cli_groups_load(c, arena, list, count, false);
     if (count > 0 && cli_client_refresh(c, NULL, -1) == 0)
-        (void)cli_groups_ends(c, arena, groups, count);
+        cli_groups_ends(c, arena, groups, count);
     struct cli_ages ages = cli_groups_ages(c, arena, groups, count);
     json_t *rows = json_array();
     for (size_t i = 0; i < count; i++) {
@@ -376,7 +378,6 @@ static int rm(struct cli_client *c, struct kb_arena *arena)
     const struct cli_args *args = c->args;
     json_t *list = json_array();
     int first = CLI_OK;
-    cli_client_renew(c);
     for (size_t i = 0; i < args->operands_count; i++) {
         json_t *row = cli_row_add(list, "{s:o, s:s}", "group", cli_text_json(args->operands[i]),
                                   "status", "failed");

@@ -31,6 +31,7 @@ static bool needs_source(const struct cli_mirror_run *run)
 
 static void ask(struct cli_mirror_run *run, struct cli_mirror_plan *ret)
 {
+    CLI_GAPS_EXCUSED;      /* the plan has the error */
     enum { ATTEMPTS = 3 }; /* few, because the source may be gone for good */
     Kvorum__MirrorSourceRequest message = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
     Kvorum__MirrorInventoryRequest q = KVORUM__MIRROR_INVENTORY_REQUEST__INIT;

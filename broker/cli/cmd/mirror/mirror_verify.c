@@ -374,6 +374,7 @@ static bool continue_behind(struct verification *v)
 
 static void compare_records(struct verification *v)
 {
+    CLI_GAPS_EXCUSED; /* what is not compared fails the verification */
     extend_deadline(v);
     v->line.drawn_ms = cli_now_ms();
     compare(v);
@@ -432,6 +433,7 @@ static void take_inventory(struct verification *v, const Kvorum__MirrorInventory
 
 static void compare_inventory(struct verification *v)
 {
+    CLI_GAPS_EXCUSED; /* what is not compared fails the verification */
     struct cli_mirror_run *run = v->run;
     Kvorum__MirrorSourceRequest message = KVORUM__MIRROR_SOURCE_REQUEST__INIT;
     Kvorum__MirrorInventoryRequest q = KVORUM__MIRROR_INVENTORY_REQUEST__INIT;

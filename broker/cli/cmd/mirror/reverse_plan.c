@@ -40,6 +40,7 @@ void cli_reversal_leave_out(struct cli_reversal *r, const char *kind, struct kw_
 static int read_logs(struct cli_reversal *r, struct cli_mirror_run *side,
                      Kvorum__MirrorTopicNames *names, size_t first)
 {
+    CLI_GAPS_EXCUSED; /* the merged logs say whether they are complete */
     struct cli_client *c = &side->client;
     Kvorum__MirrorRequest request = KVORUM__MIRROR_REQUEST__INIT;
     int code = CLI_OK;

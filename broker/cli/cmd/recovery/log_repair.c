@@ -100,6 +100,7 @@ static bool is_well_formed(const Kvorum__LogRepairResponse *response)
 /* NULL: call->result says why. */
 static const Kvorum__LogRepairResponse *response_of(struct command *c, struct cli_call *call)
 {
+    CLI_GAPS_EXCUSED; /* the report has each replica's problem */
     const Kvorum__LogRepairResponse *response = cli_call_response(call, &c->arena);
     if (response == NULL || is_well_formed(response))
         return response;

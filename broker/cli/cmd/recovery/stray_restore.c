@@ -98,6 +98,8 @@ static int inspect_node(struct restore *r, int32_t node_id, const Kvorum__StrayL
 
 static int choose(struct restore *r)
 {
+    CLI_GAPS_EXCUSED; /* with --node the others do not matter, and that node's failure is returned
+                       */
     Kvorum__StrayLogsRequest request = KVORUM__STRAY_LOGS_REQUEST__INIT;
     const struct cli_request *lists = cli_ask_brokers(r->c, r->arena, &request.base);
     int result = CLI_OK;

@@ -26,6 +26,7 @@ struct election {
 /* Choose the first broker that responds, and return its status. NULL if there is none. */
 static const Kvorum__StatusResponse *choose_broker(struct election *e)
 {
+    CLI_GAPS_EXCUSED; /* any broker will do, and Apache Kafka does not respond */
     const struct kw_metadata_response *m = e->client->metadata;
     const Kvorum__StatusRequest request = KVORUM__STATUS_REQUEST__INIT;
     const void *status = NULL;

@@ -69,13 +69,14 @@ void unclean_find_groups(struct cli_client *c, struct kb_arena *arena, struct un
     struct cli_listed_group *list = NULL;
     size_t count = 0;
     cli_client_renew(c);
+    const uint64_t mark = cli_gaps_mark();
     plan->groups_complete = cli_groups_list(c, arena, &list, &count) == CLI_OK;
     plan->coordinators_offline = !are_all_groups_online(c);
     plan->groups_complete &= !plan->coordinators_offline;
     cli_client_renew(c);
     struct cli_group *groups = cli_groups_load(c, arena, list, count, true);
+    plan->groups_complete &= !cli_gaps_excuse(mark);
     for (size_t i = 0; i < count; i++) {
-        plan->groups_complete &= groups[i].result == 0;
         for (size_t k = 0; k < groups[i].count; k++)
             take_offset(plan, groups[i].id, &groups[i].rows[k]);
     }

@@ -79,7 +79,7 @@ const configurationTab = (signal, params) => configTable(signal, "topic", params
 
 /** @param {Topic} topic */
 function summary({ partitions, configs, size_bytes: size, remote_bytes: remote }) {
-  const policy = configs.find((config) => config.name === "cleanup.policy")?.value;
+  const policy = configs?.find((config) => config.name === "cleanup.policy")?.value;
   const counted = partitions.every((p) => p.high_watermark !== null && p.log_start !== null);
   const offsets = counted ? sum(partitions.map((p) => Math.max(0, (p.high_watermark ?? 0) - (p.log_start ?? 0)))) : null;
   return h("section.card.tiles.topic-summary", { "aria-label": "Summary" }, facts({
@@ -100,7 +100,7 @@ export function topicPage(signal, params) {
   const name = params.get("name") ?? "";
   const [current, open] = TABS.find(([tab]) => tab === params.get("tab")) ?? TABS[0];
   const topic = pollTopic(signal, name);
-  const delayMs = () => Number(topic.data?.topics[0]?.configs.find((config) => config.name === "kvorum.delivery.delay.ms")?.value ?? 0);
+  const delayMs = () => Number(topic.data?.topics[0]?.configs?.find((config) => config.name === "kvorum.delivery.delay.ms")?.value ?? 0);
   const view = open(signal, params, delayMs);
   return () => {
     const found = topic.data?.topics[0];
