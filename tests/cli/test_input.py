@@ -40,7 +40,7 @@ def sh(new_shell):
 
 def test_lines(sh):
     for number, (name, flags, data, records, code, err) in enumerate(CASES):
-        sh.out(f"kvorum topic create t{number} -p 1")
+        sh.out(f"kvorum topic create t{number} -p 1" + " -c cleanup.policy=compact" * (name == "--tombstone"))
         got = sh.run(f"kvorum produce t{number} {flags}", data)
         stored = [(r["key"], r.get("value")) for r in sh.records(f"t{number}")]
         sh.check(f"produce: {name}", got[0] == code and re.fullmatch(err, got[2]) and stored == records, (got, stored))

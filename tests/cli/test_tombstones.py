@@ -54,15 +54,19 @@ def test_the_manual_erases_the_keys_of_a_python_service(new_cluster):
         return {key for key, _ in places(read(admin, "users"), "secret")}
     wait_until("compaction has removed the values", values_after_writes, accept=lambda keys: keys == {"stays", "later"}, pause=0.3)
 
-    admin("topic", "create", "private", "-p", "6")
+    admin("topic", "create", "private", "-p", "6", "-c", "cleanup.policy=compact")
     write(producer, "private", ["id1"])
     admin("acl", "allow", "User:stranger", "write", "topic:private")
     writer = Admin(cluster.binary, cluster.brokers, user="stranger")
     blind = wait_until("the ACL applies", lambda: writer.run("produce", "private", "--key", "id1", "--tombstone", "-q", "-o", "jsonl", code=None),
-                       accept=lambda done: done.returncode == 0)
+                       accept=lambda done: done.stdout)
+    assert blind.returncode == 1 and "may not read the configs" in blind.stderr
     assert "you may not read it" in blind.stderr and "--all-partitions" in blind.stderr and not json.loads(blind.stdout)["complete"]
     sure = writer.json("produce", "private", "--key", "id1", "--tombstone", "--all-partitions")
     assert sure["complete"] and sorted(p["partition"] for p in sure["partitions"]) == list(range(6))
+    admin("acl", "allow", "User:stranger", "read", "topic:private")
+    wait_until("a user without DescribeConfigs erases",
+               lambda: writer.run("produce", "private", "--key", "id1", "--tombstone", code=None).returncode == 0)
 
 
 def test_tombstones_go_exactly_where_their_keys_are(new_shell):
@@ -105,7 +109,7 @@ def test_tombstones_go_exactly_where_their_keys_are(new_shell):
 def test_many_keys_share_one_search(new_shell):
     sh = new_shell(1)
     keys = [f"user-{i}" for i in range(20000)]
-    sh.out("kvorum topic create t -p 4")
+    sh.out("kvorum topic create t -p 4 -c cleanup.policy=compact")
     write(producer_of(sh.cluster), "t", keys)
     code, _, err = sh.run("kvorum produce t --tombstone --input keys", "\n".join([*keys, "typo"]).encode())
     assert code == 0 and "1 of the 20001 keys, first that of line 20001" in err, err
@@ -115,13 +119,35 @@ def test_many_keys_share_one_search(new_shell):
 
 def test_a_search_that_cannot_finish_says_so(new_shell):
     sh = new_shell(3)
-    sh.out("kvorum topic create t -p 3 -r 1")
+    sh.out("kvorum topic create t -p 3 -r 1 -c cleanup.policy=compact")
     [partitions] = [t["partitions"] for t in json.loads(sh.out("kvorum topic describe t -o json"))["topics"]]
     home = json.loads(sh.out("kvorum produce t --key k --value v -o json"))["partition"]
     sh.cluster.broker(next(p["leader"] for p in partitions if p["leader"] != partitions[home]["leader"])).kill()
     code, out, err = sh.run("kvorum produce t --key k --tombstone --timeout 5s -o json")
-    assert code == 0 and re.search("not searched completely, because partition . has no leader", err), err
+    assert code == 1 and re.search("not searched completely, because partition . has no leader", err), err
     assert (json.loads(out)["partition"], json.loads(out)["complete"]) == (home, False)
+
+
+def test_a_topic_that_is_not_compacted_gets_no_tombstone(new_shell):
+    sh = new_shell(1)
+    sh.out("kvorum topic create t -p 2")
+    sh.out("kvorum produce t --key k --value v")
+    for words in "t --key k", "t --key k --dry-run", "t --key k --all-partitions", "t:0 --key k", "t --input keys", "t --input jsonl":
+        sh.expect(f"kvorum produce {words} --tombstone", code=1, err="is not compacted")
+    sh.out("kvorum produce t --input jsonl", b'{"key": "k", "value": null}')
+    assert [r["value"] for r in sh.records("t")] == ["v", None]
+
+
+@pytest.mark.long
+def test_a_search_goes_on_while_it_makes_progress(new_shell):
+    """A quota makes the topic take 40 s to read, which is longer than the default timeout."""
+    sh = new_shell(1)
+    sh.out("kvorum topic create t -p 2 -c cleanup.policy=compact")
+    sh.out("kvorum produce t:0 -K :", (b"other:" + b"x" * 10000 + b"\n") * 2600)
+    sh.out("kvorum produce t:0 --key k --value v")
+    sh.out("kvorum quota set client:kvorum-console fetch=512K")
+    code, out, err = sh.run("kvorum produce t --key k --tombstone -o json")
+    assert code == 0 and json.loads(out)["complete"] and json.loads(out)["partition"] == 0, err
 
 
 def test_partitioners_agree_with_librdkafka(new_shell):

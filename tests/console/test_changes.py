@@ -158,7 +158,7 @@ def test_editing_the_configs_of_brokers_and_groups(page, writable):
 
 def test_a_record_equals_that_of_the_shown_command(page, writable):
     value = f"{MARKUP}\n{HOSTILE}\n"
-    writable.admin("topic", "create", "notes", "-p", 3)
+    writable.admin("topic", "create", "notes", "-p", 3, "-c", "cleanup.policy=compact")
     page.goto(f"{writable.url()}/#/topics?name=notes")
     dialog = dialog_for(page, "Produce record")
     dialog.get_by_label("Key", exact=True).fill("-k '\\' $HOME " + MARKUP)
@@ -182,7 +182,7 @@ def test_a_record_equals_that_of_the_shown_command(page, writable):
 
 
 def test_a_tombstone_goes_to_the_partitions_of_its_key(page, writable):
-    writable.admin("topic", "create", "people", "-p", 6)
+    writable.admin("topic", "create", "people", "-p", 6, "-c", "cleanup.policy=compact")
     for partition in 1, 4:
         writable.admin("produce", f"people:{partition}", "--key", "id1", "--value", "secret")
     page.goto(f"{writable.url()}/#/topics?name=people")

@@ -91,6 +91,7 @@ def test_the_form_produces_with_the_schemas_of_the_topic(page, node):
     produce.click()
     expect(form).to_contain_text("at offset 1")
     form.get_by_label("Write plain text").uncheck()
+    node.admin("config", "set", "topic", "paid", "cleanup.policy=compact,delete")
     form.get_by_label("Tombstone").check()
     produce.click()
     expect(form).to_contain_text("at offset 2")

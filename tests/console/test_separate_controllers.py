@@ -56,6 +56,7 @@ def test_the_life_of_a_topic(page, separate, node):
     submit(dialog, "Create")
     expect(page.locator("h1 bdi")).to_have_text(name)
     assert [sorted(p["replicas"]) for p in described(separate, "topic", "describe", name)["topics"][0]["partitions"]] == [[1, 2, 3]] * 2
+    separate.admin("config", "set", "topic", name, "cleanup.policy=compact")
 
     dialog_for(page, "Produce record").get_by_label("Key", exact=True).fill("k")
     dialog.get_by_label("Value", exact=True).fill("v")

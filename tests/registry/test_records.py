@@ -53,6 +53,7 @@ def test_keys_tombstones_versions_messages_and_references(registry):
     registry.register("outer", 'syntax = "proto3"; import "shop.proto"; message Outer { shop.Order order = 1; }', "PROTOBUF",
                       references=[{"name": "shop.proto", "subject": "shared", "version": 1}])
     registry.register("shared", PROTOBUF + " message Later {}", "PROTOBUF")
+    registry.admin("topic", "create", "mixed", "-p", "1", "-c", "cleanup.policy=compact")
     produce = "produce", "mixed", "-p", "0", "--schema-key", "urn:shop:key", "--schema"
     registry.admin(*produce, "shared:1:Refund", "-K", r"\t", lines=['"a"\t{"why":"late"}'])
     registry.admin(*produce, "outer:latest", "--key", '"b"', "--value", f'{{\n"order": {ORDER}}}')

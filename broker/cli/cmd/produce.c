@@ -469,6 +469,8 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
     struct produce p = {.args = args, .style = style, .began_ms = cli_now_ms()};
     struct cli_producer_options o = {0};
     int code = take_options(&p, &o);
+    if (code == CLI_OK && style->erases)
+        code = cli_check_erasable(args);
     if (code == CLI_OK && args->dry_run)
         code = cli_record_limits_load(args, &p.limits);
     if (code != CLI_OK)
@@ -490,6 +492,8 @@ int cli_produce_with(const struct cli_args *args, const struct cli_produce_style
                          args->operands[0]);
     else if (args->dry_run && p.records > 0)
         cli_error("this is a dry run, so the earlier lines were not sent either");
+    if (code == CLI_OK && p.erasure != NULL && !cli_erasure_is_complete(p.erasure))
+        code = CLI_FAILED;
     p.failed = 0;
     (void)cli_wire_free(p.wire);
     (void)cli_producer_free(p.producer);

@@ -13,6 +13,9 @@ struct cli_record_limits {
 
 /* For the topic in the first operand. Returns an exit code, told on stderr. */
 int cli_record_limits_load(const struct cli_args *args, struct cli_record_limits *ret);
+/* Refuses tombstones for that topic if it is not compacted. Returns an exit code, told on stderr.
+ */
+int cli_check_erasable(const struct cli_args *args);
 /* NULL, or a static text that says why a broker would refuse the record. */
 const char *cli_record_refusal(const struct cli_record_limits *limits, const struct cli_args *args,
                                const struct cli_input_record *record);

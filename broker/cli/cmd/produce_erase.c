@@ -28,6 +28,8 @@ struct cli_erasure {
     int32_t partitions_count;
     struct cli_consumer *consumer;
     uint64_t began_ms;
+    uint64_t deadline_ms;
+    uint64_t counted; /* the records when the deadline was set */
     uint64_t records; /* records read so far */
     size_t found;     /* keys with a value */
     struct cli_progress progress;
@@ -130,6 +132,7 @@ static void begin_search(struct cli_erasure *e)
     const struct cli_erasure_options *o = &e->options;
     e->partitions_count = cli_wire_topic_at(o->wire, o->topic)->partitions_count;
     e->began_ms = cli_now_ms();
+    e->deadline_ms = e->began_ms + o->search_ms;
     e->phase = SEARCHING;
     if (e->keys == NULL || o->args->records.all_partitions)
         return;
@@ -161,7 +164,10 @@ static bool read_on(struct cli_erasure *e)
     bool is_sole = e->partitions_count == 1;
     if (cli_consumer_at_end(e->consumer) || (is_sole && e->found == HASH_COUNT(e->keys)))
         return false;
-    if (elapsed_ms >= e->options.search_ms) {
+    if (e->options.args->limits_silence && e->records > e->counted)
+        e->deadline_ms = cli_now_ms() + e->options.search_ms;
+    e->counted = e->records;
+    if (cli_now_ms() >= e->deadline_ms) {
         if (e->obstacle == NULL)
             e->obstacle = why_late(e);
         return false;
@@ -187,11 +193,10 @@ static void warn(const struct cli_erasure *e, size_t missing, const struct key *
     if (e->obstacle != NULL && e->partitions_count == 1)
         return;
     if (e->obstacle != NULL)
-        cli_error(
-            "warning: topic %s was not searched completely, because %s. The key may still have a "
-            "value in another partition. To write the tombstone to every partition, add "
-            "--all-partitions",
-            topic, e->obstacle);
+        cli_error("topic %s was not searched completely, because %s. The key may still have a "
+                  "value in another partition. To write the tombstone to every partition, add "
+                  "--all-partitions",
+                  topic, e->obstacle);
     else if (missing > 0 && HASH_COUNT(e->keys) == 1)
         cli_error("warning: no partition of %s holds a value for this key, so the tombstone erases "
                   "nothing. Keys are compared byte for byte%s",

@@ -21,7 +21,7 @@ struct cli_erasure_options {
     struct cli_wire *wire;
     size_t topic;
     enum cli_partitioner partitioner; /* for keys that are not found */
-    uint64_t search_ms;
+    uint64_t search_ms;               /* in all, or with args->limits_silence, without a record */
 };
 struct cli_erasure *cli_erasure_new(const struct cli_erasure_options *options);
 /* After the wire. Accepts NULL and returns NULL. */

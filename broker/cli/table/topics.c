@@ -266,8 +266,9 @@ static const struct cli_command commands[] = {
      .description =
          "Keys map to the same partitions as in Kafka's Java client. Without --partitioner, a "
          "replayed record returns to the partition that it came from. --tombstone reads the topic "
-         "to find the key, and warns if it could not read all of it. That search, and the retries "
-         "of a record, take up to 30 s, or --timeout if given.",
+         "to find the key, and fails if the topic is not compacted or could not be read whole. "
+         "That search, and the retries "
+         "of a record, end after 30 s without progress, or after --timeout if given.",
      .examples = {"echo 'id1:hello' | kvorum produce orders -K :",
                   "kvorum produce orders --input jsonl --codec zstd < dead-letters.jsonl",
                   "kvorum produce users --key id1 --tombstone"},
