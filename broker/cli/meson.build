@@ -39,6 +39,7 @@ cli_lib = static_library('cli', cli_templates, files(
     'cmd/access/client.c',
     'cmd/access/credentials.c',
     'cmd/access/doubts.c',
+    'cmd/access/passwords.c',
     'cmd/access/quota.c',
     'cmd/access/user.c',
     'cmd/backup/backup.c',

@@ -2,7 +2,7 @@ protoc_c = find_program('protoc-c', 'protoc') # protobuf-c 1.5 may have only its
 kc_proto_sources = []
 # One line per .proto file; the header is proto/cluster/NAME.pb-c.h in the build folder.
 foreach name : ['backup', 'backup_index', 'backup_record',
-                'clients', 'directory', 'election', 'log_repair', 'metadata', 'mirror', 'mirror_reverse', 'mirror_sync', 'peer', 'registry', 'restore', 'restore_state', 'scrub', 'status', 'trash', 'unread']
+                'clients', 'directory', 'election', 'log_repair', 'metadata', 'mirror', 'mirror_reverse', 'mirror_sync', 'passwords', 'peer', 'registry', 'restore', 'restore_state', 'scrub', 'status', 'trash', 'unread']
   kc_proto_sources += custom_target(name + '_pb_c',
     input: name + '.proto',
     output: [name + '.pb-c.c', name + '.pb-c.h'],

@@ -7,6 +7,7 @@
 #include "proto/cluster/election.pb-c.h"
 #include "proto/cluster/log_repair.pb-c.h"
 #include "proto/cluster/mirror.pb-c.h"
+#include "proto/cluster/passwords.pb-c.h"
 #include "proto/cluster/registry.pb-c.h"
 #include "proto/cluster/restore.pb-c.h"
 #include "proto/cluster/status.pb-c.h"
@@ -31,6 +32,7 @@ static const struct kc_private_api apis[] = {
     {KW_API_KVORUM_REGISTRY, TYPE(registry_request), TYPE(registry_response)},
     {KW_API_KVORUM_CLIENTS, TYPE(clients_request), TYPE(clients_response)},
     {KW_API_KVORUM_UNREAD, TYPE(unread_request), TYPE(unread_response)},
+    {KW_API_KVORUM_PASSWORDS, TYPE(passwords_request), TYPE(passwords_response)},
 };
 enum { APIS = sizeof(apis) / sizeof(apis[0]) };
 

@@ -116,6 +116,7 @@ enum kw_api_key {
     KW_API_KVORUM_REGISTRY = 32014,       /* likewise: read and change the schema registry */
     KW_API_KVORUM_CLIENTS = 32015,        /* likewise: list clients, and close connections */
     KW_API_KVORUM_UNREAD = 32016,         /* likewise: the age of the oldest unread records */
+    KW_API_KVORUM_PASSWORDS = 32017,      /* likewise: compare passwords with the stored ones */
 };
 
 /* One API with a schema, as Apache Kafka 4.4 supports it. Generated from schema/. */

@@ -36,6 +36,10 @@ void ks_scram_set_keys(struct ks_credential *c, const uint8_t *salted_password);
 /* Give c's user a salt that only depends on the secret, and keys that no password matches. */
 void ks_scram_make_decoy(struct ks_credential *c, uint64_t secret);
 
+/* Stands for the transcript where a password is only compared. No login has it, so such a proof
+ * cannot be used to log in. */
+#define KS_COMPARISON_TRANSCRIPT "kvorum compares a password"
+
 /* transcript is the RFC's AuthMessage. */
 void ks_scram_client_proof(const struct ks_credential *c, const uint8_t *salted_password,
                            struct kb_view transcript, uint8_t *ret);

@@ -143,7 +143,7 @@ def test_a_team_has_only_its_own_rights(new_apply):
     team = Applier(admin.binary, admin.cluster, admin.cluster.admin_flags(user="stranger"))
     rights = [acl("User:stranger", "create describe alter-configs", "topic:team.*")]
     admin(topic("hidden") | {"acls": rights})
-    team(topic("team.a", {"segment.ms": 99999}))
+    assert "ACLs were not compared" in team(topic("team.a", {"segment.ms": 99999})).stdout
     assert "hidden" in team.check(topic("hidden", delete=True), 5).stderr
     assert "may not delete" in team.refusal({"topics": [{"name": "team.b"}, {"name": "team.a", "delete": True}]}, "--accept-loss", code=5)
     assert team.run("export", code=5).stdout == ""
@@ -202,6 +202,45 @@ def test_a_user_changes_its_own_password_but_cannot_delete_itself(new_apply):
         finally:
             reader.kill()
     assert "Run: kvorum client disconnect user:reader" in warning
+
+
+def test_a_password_is_written_only_if_it_differs(new_apply):
+    def writes():
+        return apply.cluster.broker(1).read_log().count("event=set_credential")
+
+    def set_by_hand(user, path):
+        with path.open() as password:
+            return subprocess.run([apply.binary, "user", "set", user, *apply.flags, "--timeout=120s"], stdin=password, capture_output=True, text=True, check=True)
+
+    [port] = free_ports(1)
+    apply = new_apply(1, lambda node: AS_SUPER_USER | {
+        "listeners": f"{node.cluster.credentials.node_settings(node)['listeners']},SASL_PLAINTEXT://{node.host}:{port}",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512"})
+    leaked, new = apply.file.with_name("password"), apply.file.with_name("new")
+    new.write_text("another\n")
+    file = topic("t") | {"users": [{"name": "billing", "password-file": leaked.name}],
+                         "acls": [acl("User:billing", "read describe describe-configs", "topic:t cluster")]}
+    login = ["-b", f"127.0.0.1:{port}", "--user", "billing", "--password-file"]
+    apply(file)
+    assert apply(file).stdout == "0 differences. The cluster matches the file.\n"
+    with subprocess.Popen([apply.binary, "consume", "t", *login, leaked]) as service:
+        try:
+            wait_until("the login", lambda: "billing" in apply.run("client", "ls").stdout)
+            assert writes() == 2
+            assert not set_by_hand("billing", leaked).stderr and not set_by_hand("newcomer", new).stderr
+            assert re.search('billing has . open connections? with the old password: client "kvorum" at 127.0.0.1', set_by_hand("billing", new).stderr)
+            assert "~ password of billing: the cluster has another one\n1 difference." in apply.check(file, 10).stdout
+            assert "leaves out 1 password" in Applier(apply.binary, apply.cluster, [*login, new]).check(file).stderr  # billing lacks Alter
+            done = apply(file)
+        finally:
+            service.kill()
+    assert "1 difference." in done.stdout and "client disconnect user:billing" in done.stderr
+    Applier(apply.binary, apply.cluster, [*login, leaked]).check(topic("t"))
+    leaked.unlink()
+    done = apply(file | topic("u"), "--dry-run")
+    assert "password" not in done.stdout and "leaves out 1 password" in done.stderr
+    apply(file, code=2)
+    assert writes() == 10 and "access_denied" not in apply.cluster.broker(1).read_log()
 
 
 def test_a_late_yes_does_not_cover_a_new_loss(new_apply):

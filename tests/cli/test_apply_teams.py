@@ -34,7 +34,7 @@ def test_a_deleted_principal_is_named_and_pruned(apply):
     apply.refusal(file, "--prune", "--dry-run", code=0)
     apply(file, "--prune")
     assert apply.state() == others | {("allow", "User:web", "orders", 2, 3, 3, "*")}
-    assert "matches" in apply.run("apply", apply.file, "--check", "--prune").stdout
+    assert "has 3 ACLs that the files neither list nor own" in apply.run("apply", apply.file, "--check", "--prune").stdout
 
     apply({"acls": [WEB | {"principals": []}]}, "--prune")
     assert apply.state() == others
@@ -43,6 +43,58 @@ def test_a_deleted_principal_is_named_and_pruned(apply):
     assert "keeps 1 unlisted" in apply(only_topic).stdout
     assert "can grant access" in apply(only_topic, "--prune").stdout
     assert apply.state() == others | {("topic", "orders", 1, 1)}
+
+
+def test_a_file_revokes_what_it_owns_and_nothing_else(apply):
+    def check(file, code):
+        return apply.run("apply", apply.write(file), "--check", "--prune", code=code).stdout
+
+    outside = [acl("User:other", "read", "topic:* topic:sal* topic:sales group:sales.eu topic:hr*")]
+    apply({"acls": outside, "topics": [{"name": "other"}]})
+    others = rules(apply)
+    apply({"acls": [WEB, acl("User:vendor", "read", "topic:sales.* topic:sales.eu.* topic:sales.eu topic:hr")],
+           "topics": [{"name": "sales.old"}], "users": [{"name": "sales-etl", "password-file": "password"}]})
+    before, file = apply.state(), {"acls": [WEB]}
+    for unowning in file, {"users": [{"name": "sales-etl"}]}:
+        assert re.search(r'has \d+ ACLs that the files neither list nor own.*"owns"', text := check(unowning, 0)) and "matches" not in text
+    apply(file, "--prune", "--accept-loss")
+    assert apply.state() == before
+
+    file |= {"owns": ["topic:sales.*", "topic:hr", "user:sales-*"]}
+    assert "keeps 4 unlisted ACLs" in apply(file).stdout
+    text = check(file, 10)
+    assert "4 differences." in text and re.findall(r"\? unlisted (.*)", text) == ["topic sales.old", "user sales-etl"]
+    assert "--accept-loss" in apply.refusal(file, "--prune")
+    report = json.loads(apply(file, "--prune", "--accept-loss", "-o", "json").stdout)
+    assert (report["unowned_acls"], [row["name"] for row in report["unlisted_names"]]) == (5, ["sales.old", "sales-etl"])
+    assert apply.state() == {fact for fact in before if fact[1] != "User:vendor"} and rules(apply) > others
+    assert "matches" in check({"owns": "*", "acls": [WEB, *outside]}, 0)
+    assert "6 differences." in check({"owns": ["*"]}, 10)
+    assert "matches nothing" in apply.refusal({"owns": ["topic:*.pii"]}, code=2)
+    assert ["owns" in json.loads(apply.run("export", kind, "-o", "json").stdout) for kind in ("topics", "acls")] == [False, True]
+
+
+def test_more_partitions_for_a_compacted_topic_need_consent(apply):
+    def topics(count):
+        return {"topics": [{"name": "own", "partitions": count, "config": {"cleanup.policy": "compact"}}, {"name": "inherits", "partitions": count},
+                           {"name": "events", "partitions": count, "config": {"cleanup.policy": "delete"}}]}
+
+    apply.run("config", "set", "broker", "all", "log.cleanup.policy=compact")
+    apply(topics(1))
+    assert re.findall(r"(\w+): keys of this compacted topic.*--accept-loss", apply.refusal(topics(2))) == ["inherits", "own"]
+    apply(topics(2), "--accept-loss")
+
+
+def test_a_plan_says_what_the_file_means(apply):
+    both = acl("User:billing", "read write", "topic:t group:g")
+    plan = apply({"acls": [both], "users": [{"name": "billing", "password-file": "password"}], "topics": [{"name": "t", "config": {"retention.ms": "90d"}}]})
+    assert "retention.ms: 90d" in plan.stdout and not plan.stderr
+    assert {(fact[2], fact[5]) for fact in apply.state() if fact[0] == "allow"} == {("t", 3), ("t", 4), ("g", 3)}
+    assert "+ ACL User:billing on group:g: allow write" in apply({"acls": [both | {"unchecked": True}]}).stdout
+    apply.check({"acls": [both]})
+    assert "no such operation" in apply.refusal({"acls": [acl("User:web", "write", "topic:t group:g")]}, code=2)
+    assert "User:biling has no password here" in apply.refusal({"acls": [both | {"principals": ["User:biling"]}]}, "--prune", "--dry-run", code=0)
+    assert "LOSS" not in apply({"topics": [{"name": "t", "config": {"retention.ms": "90m"}}]}, code=1).stdout
 
 
 def test_pruning_spares_the_caller_and_the_brokers(new_cluster):

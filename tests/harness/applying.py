@@ -131,8 +131,8 @@ def add_odd_entries(cluster):
         wait_until("the last topic", lambda: client.metadata("null", False)["error"] == 0)
 
 
-def kill_at_each_request(apply):
-    """Returns the number of requests, and of the states in which the kills have left the cluster."""
+def kill_at_each_request(apply, rewrites=False):
+    """Returns the number of requests, and of the states in which the kills have left the cluster. Apache Kafka `rewrites` every password."""
     old = {"topics": [{"name": "grown", "partitions": 1, "config": {"segment.ms": 100000}}, {"name": "gone"}],
            "users": [{"name": "left", "password-file": "password", "quotas": {"fetch": 1000}}, {"name": "joined", "delete": True}],
            "acls": [acl("User:k", "read", "topic:old* topic:both"), acl("User:k", "read", "topic:old-pay", deny=True)]}
@@ -153,5 +153,6 @@ def kill_at_each_request(apply):
         assert all(f"{prefix}-pay" in names for prefix in names & {"old", "new"})
         apply(new, "--accept-loss")
         wait_until("the state of an uninterrupted run", lambda: apply.state() == goal)
-        assert [change["action"] for change in json.loads(apply(new, "-o", "json").stdout)["changes"]] == ["set_password"]
+        report = json.loads(apply(new, "-o", "json").stdout)
+        assert [change["action"] for change in report["changes"]] == ["set_password"] * rewrites == ["set_password"] * report["unchecked_passwords"]
     return count - 1, len(seen)

@@ -51,6 +51,8 @@ def test_pruning_revokes_a_deleted_entry(new_cluster):
     assert "keeps 1 unlisted ACL" in run_hook(cluster, {"apply": rest})[1]
     assert run_hook(cluster, {"apply": rest, "applyPrune": True})[0] == 0
     assert Applier(KVORUM, cluster).state() == {("topic", "t", 1, 1)}
+    Applier(KVORUM, cluster).run("acl", "allow", "User:vendor", "read", "topic:sales.*")
+    assert "applyAcceptLoss" in run_hook(cluster, {"apply": rest | {"owns": ["topic:sales.*"]}, "applyPrune": True})[1]
 
 
 SHOP = AUTH | {"auth": AUTH["auth"] | {"users": [{"name": "shop", "secret": "s", "acls": [{"operations": ["read"], "resources": ["topic:t"]}]}]}}

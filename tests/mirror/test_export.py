@@ -55,7 +55,7 @@ def test_a_large_cluster_moves_from_kafka(kafka, new_cluster, note):
 
 @pytest.mark.long
 def test_apply_on_kafka(kafka, new_cluster, note):
-    requests, states = kill_at_each_request(kafka)
+    requests, states = kill_at_each_request(kafka, rewrites=True)
     note(f"{requests} kills left {states} different states")
     assert states >= 10
 

@@ -4,6 +4,7 @@
 #include "broker/admin/report/floor.h"
 #include "broker/cli/apply/private.h"
 #include "broker/cli/cmd/access/client.h"
+#include "proto/base/scoped.h"
 
 /* ---- output ---- */
 
@@ -26,7 +27,7 @@ static const struct {
 
 static bool is_shown(const struct cli_args *args, size_t step, const struct apply_change *c)
 {
-    return !args->check || step != APPLY_SET_PASSWORD || c->present == NULL;
+    return !apply_is_unchecked(step, c) || (!args->check && c->item->user.password != NULL);
 }
 
 static json_t *plan_json(const struct cli_args *args, const struct apply_plan *p)
@@ -52,15 +53,38 @@ static json_t *plan_json(const struct cli_args *args, const struct apply_plan *p
     return rows;
 }
 
-static json_t *unlisted_json(const struct apply_plan *p)
+static json_t *unlisted_json(const struct apply_changes *list, bool with_kind)
 {
     json_t *rows = json_array();
-    for (size_t i = 0; i < p->unlisted.count; i++) {
-        const struct apply_change *c = &p->unlisted.items[i];
-        cli_row_add(rows, "{s:o, s:o, s:i}", "name", cli_text_json(c->item->name), "file",
-                    cli_text_json(c->source->path), "line", (int)c->source->line);
+    for (size_t i = 0; i < list->count; i++) {
+        const struct apply_change *c = &list->items[i];
+        cli_row_add(rows, "{s:s*, s:o, s:o, s:i}", "kind", with_kind ? c->note : NULL, "name",
+                    cli_text_json(c->item->name), "file", cli_text_json(c->source->path), "line",
+                    (int)c->source->line);
     }
     return rows;
+}
+
+/* The value as a file may spell it, such as 90d. */
+static const char *with_unit(const char *key, const char *value, char text[32])
+{
+    static const struct {
+        const char *suffix, *name;
+        int64_t size;
+    } units[] = {{".ms", "d", 86400000},     {".ms", "h", 3600000},
+                 {".ms", "min", 60000},      {".bytes", "TiB", 1LL << 40},
+                 {".bytes", "GiB", 1 << 30}, {".bytes", "MiB", 1 << 20}};
+    const char *suffix = strrchr(key, '.');
+    int64_t number = 0;
+    if (suffix == NULL || !cli_parse_number(value, 1, INT64_MAX, &number))
+        return value;
+    for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++) {
+        if (strcmp(suffix, units[i].suffix) == 0 && number % units[i].size == 0) {
+            (void)snprintf(text, 32, "%" PRId64 "%s", number / units[i].size, units[i].name);
+            return text;
+        }
+    }
+    return value;
 }
 
 static void print_change(const struct cli_args *args, size_t step, const struct apply_change *c)
@@ -69,8 +93,10 @@ static void print_change(const struct cli_args *args, size_t step, const struct 
             c->note != NULL ? c->note : "");
     for (size_t i = 0; i < c->edits_count; i++) {
         const struct apply_edit *e = &c->edits[i];
-        cli_say(args, "    %s: %s%s%s", e->key, e->from != NULL ? e->from : "",
-                e->from != NULL ? " -> " : "", e->to != NULL ? e->to : "(default)");
+        cli_say(args, "    %s: %s%s%s", e->key,
+                e->from != NULL ? with_unit(e->key, e->from, (char[32]){0}) : "",
+                e->from != NULL ? " -> " : "",
+                e->to != NULL ? with_unit(e->key, e->to, (char[32]){0}) : "(default)");
     }
     if (c->loss != NULL)
         cli_say(args, "    LOSS: %s", c->loss);
@@ -80,6 +106,8 @@ static void print_plan(const struct cli_args *args, const struct apply_plan *p, 
 {
     struct cli_args to = *args;
     to.out = out;
+    for (size_t i = 0; i < p->strays.count; i++)
+        cli_say(&to, "? unlisted %s %s", p->strays.items[i].note, p->strays.items[i].item->name);
     for (size_t i = 0; i < p->unlisted.count; i++)
         cli_say(&to, "? unlisted ACL %s", p->unlisted.items[i].item->name);
     for (size_t step = 0; step < APPLY_STEPS; step++) {
@@ -91,37 +119,57 @@ static void print_plan(const struct cli_args *args, const struct apply_plan *p, 
     (void)fflush(out);
 }
 
-static size_t count_unverified_passwords(const struct apply_run *run)
+static size_t count_unchecked(const struct apply_plan *p)
 {
-    const struct apply_changes *list = &run->plan.steps[APPLY_SET_PASSWORD];
+    const struct apply_changes *list = &p->steps[APPLY_SET_PASSWORD];
     size_t count = 0;
     for (size_t i = 0; i < list->count; i++)
-        count += list->items[i].present != NULL;
+        count += apply_is_unchecked(APPLY_SET_PASSWORD, &list->items[i]);
     return count;
 }
 
 static void print_outcome(const struct apply_run *run, const char *status, const char *sentence)
 {
     const struct cli_args *args = run->client->args;
+    const struct apply_plan *p = &run->plan;
     if (args->json)
-        cli_json_print(args, json_pack("{s:s, s:I, s:o, s:o}", "status", status, "differences",
-                                       (json_int_t)run->plan.drift, "changes",
-                                       plan_json(args, &run->plan), "unlisted_acls",
-                                       unlisted_json(&run->plan)));
+        cli_json_print(args,
+                       json_pack("{s:s, s:I, s:o, s:o, s:o, s:o, s:I}", "status", status,
+                                 "differences", (json_int_t)p->drift, "changes", plan_json(args, p),
+                                 "unlisted_acls", unlisted_json(&p->unlisted, false),
+                                 "unlisted_names", unlisted_json(&p->strays, true), "unowned_acls",
+                                 cli_number_json(!p->present.hides_acls, (int64_t)p->unowned),
+                                 "unchecked_passwords", (json_int_t)count_unchecked(p)));
     else
-        cli_say(args, "%zu difference%s. %s", run->plan.drift, CLI_PLURAL(run->plan.drift),
-                sentence);
+        cli_say(args, "%zu difference%s. %s", p->drift, CLI_PLURAL(p->drift), sentence);
 }
 
 /* A grant that was deleted from the file may still be in force, and that is no match. */
-static const char *match_text(const struct apply_run *run, const char *match)
+static void print_match(const struct apply_run *run, const char *status, const char *match)
 {
-    size_t count = run->plan.unlisted.count;
-    return count == 0
-               ? match
-               : APPLY_TEXT(run->arena,
-                            "The cluster keeps %zu unlisted ACL%s, which --prune would remove.",
-                            count, CLI_PLURAL(count));
+    const struct apply_plan *p = &run->plan;
+    size_t unchecked = run->client->args->check || run->client->args->dry_run ? 0
+                                                                              : count_unchecked(p);
+    KB_SCOPED_BUF text = {0};
+    if (p->unlisted.count > 0)
+        kb_buf_printf(&text, " The cluster keeps %zu unlisted ACL%s, which --prune would remove.",
+                      p->unlisted.count, CLI_PLURAL(p->unlisted.count));
+    if (p->unowned > 0)
+        kb_buf_printf(&text,
+                      " The cluster has %zu ACL%s that the files neither list nor own. For --prune "
+                      "to remove such ACLs, list their resources under \"owns\".",
+                      p->unowned, CLI_PLURAL(p->unowned));
+    if (p->present.hides_acls)
+        kb_buf_printf(&text, " The cluster's ACLs were not compared, because that needs Describe "
+                             "on the cluster.");
+    if (text.size == 0)
+        kb_buf_printf(&text, " %s", match);
+    if (unchecked > 0)
+        kb_buf_printf(&text,
+                      " %zu password%s rewritten unchecked, because this cluster cannot "
+                      "compare passwords.",
+                      unchecked, unchecked == 1 ? " was" : "s were");
+    print_outcome(run, status, (const char *)text.data + 1);
 }
 
 /* ---- the run ---- */
@@ -222,21 +270,53 @@ static void warn_of_deleted_users(const struct apply_run *run)
         cli_user_warn_if_connected(run->client->args, deleted->items[i].item->name);
 }
 
+static bool rotates(const struct apply_change *c)
+{
+    return c->present != NULL && c->present->user.compared == APPLY_PASSWORD_DIFFERS;
+}
+
+/* Also names the connections that outlast a changed password. */
+static int send_and_verify(struct apply_run *run)
+{
+    const struct apply_changes *set = &run->plan.steps[APPLY_SET_PASSWORD];
+    struct cli_client_nodes nodes;
+    bool lists = false;
+    for (size_t i = 0; i < set->count; i++)
+        lists |= rotates(&set->items[i]);
+    if (lists)
+        cli_user_list_connections(run->client->args, &nodes);
+    int r = apply_send(run);
+    for (size_t i = 0; r == CLI_OK && i < set->count; i++) {
+        if (rotates(&set->items[i]))
+            cli_user_warn_of_old_password(&nodes, set->items[i].item->name);
+    }
+    if (lists)
+        cli_client_nodes_release(&nodes);
+    return r == CLI_OK && run->plan.drift > 0 ? verify(run) : r;
+}
+
 static int carry_out(struct apply_run *run)
 {
     const struct cli_args *args = run->client->args;
+    const struct apply_changes *set = &run->plan.steps[APPLY_SET_PASSWORD];
     bool differs = run->plan.drift > 0;
+    bool writes = differs;
+    size_t unchecked = args->check || args->dry_run ? count_unchecked(&run->plan) : 0;
+    for (size_t i = 0; i < set->count; i++)
+        writes |= is_shown(args, APPLY_SET_PASSWORD, &set->items[i]);
     if (!args->json || !(args->yes || args->check || args->dry_run))
         print_plan(args, &run->plan, args->json ? stderr : args->out);
-    size_t passwords = args->check ? count_unverified_passwords(run) : 0;
-    if (passwords > 0)
-        cli_error("the check leaves out %zu password%s, which brokers do not reveal", passwords,
-                  CLI_PLURAL(passwords));
-    if (args->check || (!differs && run->plan.steps[APPLY_SET_PASSWORD].count == 0)) {
-        print_outcome(run, differs ? "drift" : "unchanged",
-                      differs ? "The cluster differs from the file."
-                              : match_text(run, "The cluster matches the file."));
-        return differs ? CLI_UNHEALTHY : CLI_OK;
+    if (unchecked > 0)
+        cli_error("the comparison leaves out %zu password%s. It needs the password-file, Alter on "
+                  "the cluster, and Kvorum with kvorum.version 14",
+                  unchecked, CLI_PLURAL(unchecked));
+    if (!writes) {
+        print_match(run, "unchanged", "The cluster matches the file.");
+        return CLI_OK;
+    }
+    if (args->check) {
+        print_outcome(run, "drift", "The cluster differs from the file.");
+        return CLI_UNHEALTHY;
     }
     int r = validate(run);
     if (r != CLI_OK || args->dry_run) {
@@ -246,17 +326,14 @@ static int carry_out(struct apply_run *run)
     r = confirm(run);
     if (r != CLI_OK)
         return r;
-    r = apply_send(run);
-    if (r == CLI_OK && differs)
-        r = verify(run);
+    r = send_and_verify(run);
     if (r == CLI_OK)
         warn_of_deleted_users(run);
     if (r != CLI_OK)
         print_outcome(run, "incomplete",
                       "Some changes may have been made. Run the command again to make the rest.");
     else
-        print_outcome(run, differs ? "applied" : "unchanged",
-                      match_text(run, "The cluster now matches the file."));
+        print_match(run, differs ? "applied" : "unchanged", "The cluster now matches the file.");
     return r;
 }
 

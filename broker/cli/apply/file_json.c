@@ -83,6 +83,8 @@ json_t *apply_file_json(struct apply_state *s, unsigned kinds)
     for (size_t i = 0; i < s->lists[APPLY_QUOTAS].count; i++)
         add_quota(rows[APPLY_QUOTAS], rows[APPLY_USERS], s, &s->lists[APPLY_QUOTAS].items[i]);
     add_acls(rows[APPLY_ACLS], s);
+    if ((kinds >> APPLY_ACLS & 1) != 0) /* without its ACLs, the file would revoke them all */
+        (void)json_object_set_new(root, "owns", json_pack("[s]", "*"));
     for (size_t kind = 0; kind < APPLY_PRINCIPALS; kind++) {
         if ((kinds >> kind & 1) != 0)
             (void)json_object_set(root, apply_sections[kind], rows[kind]);

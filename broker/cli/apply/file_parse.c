@@ -6,7 +6,7 @@
 #include "proto/kafka/acl_host.h"
 
 /* The limits on ACLs are a broker's. A short entry can stand for very many. */
-enum { TOPIC_NAME_MAX = 249, ACLS_MAX = 100000, ACL_BYTES_MAX = 16 << 20 };
+enum { TOPIC_NAME_MAX = 249, ACLS_MAX = 100000, ACL_BYTES_MAX = 16 << 20, OWNED_MAX = 10000 };
 
 struct reader {
     struct apply_state *state;
@@ -253,6 +253,7 @@ static bool take_quota(struct reader *r, const struct apply_node *n)
 struct grant {
     struct kw_acl acl; /* the current combination */
     uint32_t operations;
+    uint32_t fitting; /* the operations that any of the entry's resources has */
     unsigned line;
     bool exact, unchecked;
 };
@@ -276,6 +277,11 @@ static bool take_resource(struct reader *r, const char *text, struct grant *g)
                       text);
 }
 
+static uint32_t operations_of(const struct kw_acl *acl)
+{
+    return (uint32_t)kw_acl_operations_of((enum kw_acl_resource)acl->resource) | 1U << KW_ACL_ALL;
+}
+
 static bool add_operations(struct reader *r, struct grant *g)
 {
     const struct apply_list *acls = &r->state->lists[APPLY_ACLS];
@@ -286,8 +292,13 @@ static bool add_operations(struct reader *r, struct grant *g)
         if (acls->count == ACLS_MAX || r->state->acl_bytes > ACL_BYTES_MAX)
             return apply_fail(r->error, g->line, "the files can have %d ACLs with %d MiB of text",
                               ACLS_MAX, ACL_BYTES_MAX >> 20);
-        apply_add_acl(r->state, g->acl, g->line)->doubt = g->unchecked ? NULL
-                                                                       : cli_acl_doubt(&g->acl);
+        struct apply_item *item = apply_add_acl(r->state, g->acl, g->line);
+        /* As in [read, write] on a topic and a group, where Write is meant for the topic. */
+        uint32_t fits = operations_of(&g->acl);
+        item->optional = !g->unchecked && g->acl.resource <= KW_ACL_TRANSACTIONAL_ID &&
+                         (g->operations & fits) != 0 &&
+                         ((g->fitting & ~fits) >> g->acl.operation & 1) != 0;
+        item->doubt = g->unchecked || item->optional ? NULL : cli_acl_doubt(&g->acl);
     }
     return true;
 }
@@ -341,6 +352,7 @@ static bool take_acls(struct reader *r, const struct apply_node *n)
         if (!take_resource(r, resources[i], &g))
             return false;
         own_resource(r, &g.acl, n->line);
+        g.fitting |= operations_of(&g.acl);
     }
     for (; *principals != NULL; principals++) {
         if (strchr(*principals, ':') == NULL)
@@ -362,13 +374,36 @@ static bool take_acls(struct reader *r, const struct apply_node *n)
 
 /* ---- the file ---- */
 
+static bool take_owned(struct reader *r, const struct apply_node *n)
+{
+    const char **texts = n != NULL && !n->is_null ? take_texts(r, n) : (const char *[]){NULL};
+    if (texts == NULL)
+        return false;
+    for (; *texts != NULL; texts++) {
+        struct grant g = {
+            .acl = {.resource = KW_ACL_ANY, .pattern = KW_ACL_LITERAL, .name = KW_STR("*")},
+            .line = n->line};
+        if (strcmp(*texts, "*") != 0 && !take_resource(r, *texts, &g))
+            return false;
+        /* A pattern that owns nothing would leave the grants that it was meant to revoke. */
+        const char *doubt = cli_resource_doubt(&g.acl, apply_copy(&r->state->arena, g.acl.name));
+        if (doubt != NULL)
+            return apply_fail(r->error, n->line, "owns: %.100s " CLI_DOUBT ": %s", *texts, doubt);
+        if (r->state->lists[APPLY_OWNED].count == OWNED_MAX)
+            return apply_fail(r->error, n->line, "the files can own %d patterns", OWNED_MAX);
+        apply_add_owned(r->state, g.acl, n->line);
+    }
+    return true;
+}
+
 static bool take_document(struct reader *r)
 {
     /* export -o json adds the last one. */
-    static const char *const keys[] = {"topics", "users", "quotas", "acls", "schema_version", NULL};
+    static const char *const keys[] = {"topics", "users",          "quotas", "acls",
+                                       "owns",   "schema_version", NULL};
     static bool (*const take[])(struct reader *, const struct apply_node *) = {
         take_topic, take_user, take_quota, take_acls};
-    bool ok = check_keys(r, r->root, keys, 0);
+    bool ok = check_keys(r, r->root, keys, 0) && take_owned(r, member(r->root, "owns"));
     for (size_t kind = 0; ok && kind < APPLY_PRINCIPALS; kind++) {
         const struct apply_node *n = member(r->root, apply_sections[kind]);
         ok = expect(r, n, APPLY_LIST);

@@ -121,6 +121,32 @@ int apply_check_doubts(const struct apply_plan *p)
     return r;
 }
 
+/* A misspelled name would take the place of the real one, whose grants --prune then revokes. Users
+ * with certificates or tokens are unknown too, so this is only a warning. */
+static void warn_of_unknown_users(struct apply_run *run)
+{
+    const struct apply_plan *p = &run->plan;
+    const struct apply_list *acls = &p->present.lists[APPLY_ACLS];
+    json_auto_t *known = json_object();
+    if (p->present.lists[APPLY_USERS].count == 0)
+        return;
+    for (size_t i = 0; i < acls->count; i++)
+        (void)json_object_set_new_nocheck(known, acls->items[i].acl.principal.data, json_true());
+    for (size_t i = 0; i < p->wanted->lists[APPLY_PRINCIPALS].count; i++) {
+        const struct apply_item *item = &p->wanted->lists[APPLY_PRINCIPALS].items[i];
+        const char *name = item->name + strlen("User:");
+        if (item->deleted || strncmp(item->name, "User:", strlen("User:")) != 0 ||
+            strpbrk(name, "*=") != NULL || json_object_get(known, item->name) != NULL ||
+            apply_find(&p->present, APPLY_USERS, name) != NULL ||
+            apply_find(p->wanted, APPLY_USERS, name) != NULL)
+            continue;
+        cli_error("warning: %s:%u: %s has no password here, and no ACL yet. Check its spelling, "
+                  "unless it logs in another way",
+                  item->path, item->line, item->name);
+        (void)json_object_set_new_nocheck(known, item->name, json_true());
+    }
+}
+
 static int check_may_alter(struct apply_run *run)
 {
     struct kw_describe_cluster_request request;
@@ -229,6 +255,7 @@ int apply_guard(struct apply_run *run)
                   apply_where(run, own));
         return CLI_FAILED;
     }
+    warn_of_unknown_users(run);
     warn_of_local_retention(run->arena, &steps[APPLY_CREATE_TOPIC]);
     warn_of_local_retention(run->arena, &steps[APPLY_ALTER_CONFIGS]);
     cli_client_renew(run->client);

@@ -1,4 +1,6 @@
 /* Reads what a cluster has. */
+#include <errno.h>
+
 #include "broker/cli/apply/private.h"
 #include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/quota.h"
@@ -109,6 +111,8 @@ static void take_configs(struct apply_state *s,
     for (int32_t i = 0; i < got->configs_count; i++) {
         const struct kw_describe_configs_response_config *w = &got->configs[i];
         const char *key = w->config_source == SOURCE_TOPIC ? apply_copy(&s->arena, w->name) : NULL;
+        if (kw_str_is(w->name, "cleanup.policy") && w->value.data != NULL)
+            t->topic.compacted = strstr(apply_copy(&s->arena, w->value), "compact") != NULL;
         if (key != NULL && !apply_is_throttle(key))
             t->settings[t->settings_count++] =
                 (struct apply_setting){key, apply_copy(&s->arena, w->value)};
@@ -159,6 +163,17 @@ static int load_topics(struct cli_client *c, struct kb_arena *arena,
     return r;
 }
 
+static int load_topic_names(struct cli_client *c, struct apply_state *s)
+{
+    int r = cli_refresh_for(c, "cannot list topics", NULL, 0);
+    for (int32_t i = 0; r == CLI_OK && i < c->metadata->topics_count; i++) {
+        const struct kw_metadata_response_topic *t = &c->metadata->topics[i];
+        if (!t->is_internal && t->name.data != NULL)
+            (void)apply_add(s, APPLY_OWNED, t->name, 0);
+    }
+    return r;
+}
+
 /* ---- access ---- */
 
 static int load_users(struct cli_client *c, struct kb_arena *arena, struct apply_state *s)
@@ -177,6 +192,25 @@ static int load_users(struct cli_client *c, struct kb_arena *arena, struct apply
                 item->user.iterations = iterations;
         }
     }
+    return r;
+}
+
+/* Both states are sorted. */
+static int compare_passwords(struct cli_client *c, struct kb_arena *arena,
+                             const struct apply_state *named, struct apply_state *s)
+{
+    const struct apply_list *users = &s->lists[APPLY_USERS];
+    struct cli_password *list = APPLY_ARRAY(arena, struct cli_password, users->count);
+    size_t count = 0;
+    for (size_t i = 0; i < users->count; i++) {
+        const struct apply_item *listed = apply_find(named, APPLY_USERS, users->items[i].name);
+        if (listed != NULL && listed->user.password != NULL)
+            list[count++] = (struct cli_password){listed->name, listed->user.password};
+    }
+    int r = cli_passwords_compare(c, list, count);
+    for (size_t i = 0; r == CLI_OK && i < count; i++)
+        users->items[apply_find(s, APPLY_USERS, list[i].user) - users->items].user.compared =
+            list[i].differs ? APPLY_PASSWORD_DIFFERS : APPLY_PASSWORD_SAME;
     return r;
 }
 
@@ -230,46 +264,70 @@ static int load_acls(struct cli_client *c, struct kb_arena *arena, struct apply_
     return r;
 }
 
-/* Unlike an attempt, this leaves no denial in the audit log. */
-static bool may_list_acls(struct cli_client *c, struct kb_arena *arena)
+/* The caller's operations on the cluster, as bits. Unlike an attempt, this leaves no denial in the
+ * audit log. */
+static int ask_rights(struct cli_client *c, struct kb_arena *arena, int32_t *ret)
 {
     struct kw_describe_cluster_request request;
-    struct cli_request call = {
-        .node_id = CLI_ANY_NODE, .api_key = KW_API_DESCRIBE_CLUSTER, .request = &request};
+    struct cli_request call = {.api_key = KW_API_DESCRIBE_CLUSTER, .request = &request};
     kw_describe_cluster_request_init(&request);
     request.include_cluster_authorized_operations = true;
-    if (cli_client_call(c, arena, &call, 1) < 0)
-        return false;
+    uint64_t mark = cli_gaps_mark();
+    int r = cli_client_ask(c, arena, &call);
+    cli_gaps_expect(mark, -EPROTONOSUPPORT);
     const struct kw_describe_cluster_response *got = call.response;
-    return (got->cluster_authorized_operations & 1 << KW_ACL_DESCRIBE) != 0;
+    *ret = got != NULL ? got->cluster_authorized_operations : 0;
+    if (r < 0 && r != -EPROTONOSUPPORT) /* Apache Kafka has the request since 2.8 */
+        return cli_client_fail(c, "cannot check your rights", &call);
+    return CLI_OK;
 }
 
-/* A file with only topics works without an authorizer, and unless it prunes, without the right to
- * list ACLs. */
-static bool needs_acls(struct cli_client *c, struct kb_arena *arena, unsigned kinds)
+static bool has(unsigned kinds, enum apply_kind kind)
 {
-    if ((kinds & 1U << APPLY_PRINCIPALS) != 0)
+    return (kinds >> kind & 1) != 0;
+}
+
+/* A file without ACLs works without an authorizer, and unless it prunes, without the right to list
+ * ACLs. With that right they are always read, so that no run overlooks those that no file lists. */
+static bool needs_acls(struct cli_client *c, struct kb_arena *arena, unsigned kinds,
+                       bool may_describe)
+{
+    if (has(kinds, APPLY_PRINCIPALS))
         return true;
     cli_client_renew(c);
-    bool wanted = (kinds & 1U << APPLY_ACLS) != 0 ||
-                  ((kinds & 1U << APPLY_RESOURCES) != 0 &&
-                   (c->args->access.prune || may_list_acls(c, arena)));
-    return wanted && !cli_acls_are_disabled(c, arena);
+    bool prunes = c->args->access.prune && (has(kinds, APPLY_RESOURCES) || has(kinds, APPLY_OWNED));
+    return (has(kinds, APPLY_ACLS) || prunes || may_describe) && !cli_acls_are_disabled(c, arena);
 }
 
 int apply_load(struct cli_client *c, unsigned kinds, const struct apply_state *named,
                struct apply_state *s)
 {
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
+    int32_t rights = 0;
     int r = apply_catch_up(c, &arena, CLI_ANY_NODE);
-    if (r == CLI_OK && (kinds & 1U << APPLY_TOPICS) != 0)
+    if (r == CLI_OK && named != NULL)
+        r = ask_rights(c, &arena, &rights);
+    bool may_describe = (rights & 1 << KW_ACL_DESCRIBE) != 0;
+    const struct kw_api_versions_response *versions = r == CLI_OK && may_describe
+                                                          ? cli_client_versions(c, &arena)
+                                                          : NULL;
+    bool compares = cli_passwords_can_compare(versions) && (rights & 1 << KW_ACL_ALTER) != 0;
+    bool has_users = false; /* not every release of Apache Kafka can list them */
+    for (int32_t i = 0; versions != NULL && i < versions->api_keys_count; i++)
+        has_users |= versions->api_keys[i].api_key == KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS;
+    has_users &= has(kinds, APPLY_OWNED) || has(kinds, APPLY_ACLS);
+    if (r == CLI_OK && has(kinds, APPLY_OWNED))
+        r = load_topic_names(c, s);
+    if (r == CLI_OK && has(kinds, APPLY_TOPICS))
         r = load_topics(c, &arena, named, s);
-    if (r == CLI_OK && (kinds & 1U << APPLY_USERS) != 0)
+    if (r == CLI_OK && (has(kinds, APPLY_USERS) || has_users))
         r = load_users(c, &arena, s);
-    if (r == CLI_OK && (kinds & (1U << APPLY_USERS | 1U << APPLY_QUOTAS)) != 0)
+    if (r == CLI_OK && (has(kinds, APPLY_USERS) || has(kinds, APPLY_QUOTAS)))
         r = load_quotas(c, &arena, s);
-    if (r == CLI_OK && needs_acls(c, &arena, kinds))
+    if (r == CLI_OK && needs_acls(c, &arena, kinds, may_describe))
         r = load_acls(c, &arena, s);
+    else
+        s->hides_acls = !may_describe;
     apply_state_sort(s);
-    return r;
+    return r == CLI_OK && compares ? compare_passwords(c, &arena, named, s) : r;
 }

@@ -16,6 +16,7 @@ void apply_plan_release(struct apply_plan *p)
     for (size_t step = 0; step < APPLY_STEPS; step++)
         (void)kb_free(p->steps[step].items);
     (void)kb_free(p->unlisted.items);
+    (void)kb_free(p->strays.items);
     apply_state_release(&p->present);
 }
 
@@ -26,9 +27,15 @@ static struct apply_change *append(struct apply_changes *list, struct apply_chan
     return &list->items[list->count++];
 }
 
+bool apply_is_unchecked(enum apply_step step, const struct apply_change *c)
+{
+    return step == APPLY_SET_PASSWORD && c->present != NULL &&
+           c->present->user.compared == APPLY_PASSWORD_UNCHECKED;
+}
+
 static struct apply_change *add(struct apply_plan *p, enum apply_step step, struct apply_change c)
 {
-    p->drift += step != APPLY_SET_PASSWORD || c.present == NULL;
+    p->drift += !apply_is_unchecked(step, &c);
     if (c.source == NULL)
         c.source = c.item;
     return append(&p->steps[step], c);
@@ -136,10 +143,15 @@ static void compare_topic(struct apply_plan *p, struct apply_change c)
     int32_t has = c.present->topic.partitions;
     if (edited.edits_count > 0)
         (void)add(p, APPLY_ALTER_CONFIGS, edited);
-    if (partitions > has)
-        add(p, APPLY_ADD_PARTITIONS, c)->note = APPLY_TEXT(
-            arena, "from %d to %d, which changes the partition of most keys", has, partitions);
-    else if (partitions > 0 && partitions < has)
+    if (partitions > has) {
+        struct apply_change *grown = add(p, APPLY_ADD_PARTITIONS, c);
+        grown->note = APPLY_TEXT(arena, "from %d to %d, which changes the partition of most keys",
+                                 has, partitions);
+        if (c.present->topic.compacted)
+            grown->loss = "keys of this compacted topic keep their old values in their old "
+                          "partitions, and the topic cannot shrink again";
+    }
+    if (partitions > 0 && partitions < has)
         add(p, APPLY_CONFLICT, c)->note = APPLY_TEXT(
             arena, "the topic has %d partitions, and cannot shrink to %d", has, partitions);
     if (factor > 0 && factor != c.present->topic.factor)
@@ -151,10 +163,15 @@ static void compare_topic(struct apply_plan *p, struct apply_change c)
 
 static void compare_user(struct apply_plan *p, struct apply_change c)
 {
+    static const char *const notes[] = {[APPLY_PASSWORD_UNCHECKED] = "not compared",
+                                        [APPLY_PASSWORD_DIFFERS] = "the cluster has another one"};
+    if (c.present != NULL && c.present->user.compared == APPLY_PASSWORD_SAME)
+        return;
     if (c.item->deleted && c.present != NULL)
         add(p, APPLY_DELETE_USER, c)->loss = "the user can no longer log in";
     else if (c.item->user.password_file != NULL)
-        add(p, APPLY_SET_PASSWORD, c)->note = c.present == NULL ? "a new user" : NULL;
+        add(p, APPLY_SET_PASSWORD, c)->note = c.present == NULL ? "a new user"
+                                                                : notes[c.present->user.compared];
     else if (!c.item->deleted && c.present == NULL)
         add(p, APPLY_CONFLICT, c)->note = "a new user needs a password-file. Users with "
                                           "certificates or tokens belong in the section quotas";
@@ -170,7 +187,7 @@ static void compare_quota(struct apply_plan *p, struct apply_change c)
 static void compare_acl(struct apply_plan *p, struct apply_change c)
 {
     bool early = c.item->acl.permission == KW_ACL_DENY && !KB_MUTANT("apply-denies-late");
-    if (c.present == NULL)
+    if (c.present == NULL && !c.item->optional)
         (void)add(p, early ? APPLY_ADD_DENY : APPLY_ADD_ALLOW, c);
 }
 
@@ -184,8 +201,8 @@ bool apply_plan_keeps(const struct apply_plan *p, const struct apply_item *acl)
     return apply_plan_find(p, removal_of(&acl->acl), kw_str_of(acl->name)) == NULL;
 }
 
-/* An ACL of the cluster that no file lists. Only the very same pattern makes it a file's: otherwise
- * one grant on topic:* would prune the ACLs of all teams. */
+/* An ACL of the cluster that no file lists. Only the very same pattern makes it a file's, unless
+ * the file says what it owns: otherwise one grant on topic:* would prune the ACLs of all teams. */
 static void compare_extra_acl(struct apply_plan *p, const struct apply_item *item)
 {
     const struct kw_acl *a = &item->acl;
@@ -203,8 +220,25 @@ static void compare_extra_acl(struct apply_plan *p, const struct apply_item *ite
     if (a->resource == KW_ACL_CLUSTER && a->permission == KW_ACL_ALLOW &&
         (a->operation == KW_ACL_CLUSTER_ACTION || a->operation == KW_ACL_ALL))
         c.loss = "if brokers log in as this principal, they may stop replicating";
+    if (c.source == NULL && (c.source = apply_find_owner(p->wanted, a)) != NULL && c.loss == NULL)
+        c.loss = "no file names this principal or resource, so only \"owns\" removes the ACL";
     if (c.source != NULL)
         (void)(p->prunes ? add(p, removal_of(a), c) : append(&p->unlisted, c));
+    else
+        p->unowned++;
+}
+
+static void find_stray(struct apply_plan *p, const struct apply_item *item, enum apply_kind kind)
+{
+    const struct kw_acl literal = {.resource = kind == APPLY_TOPICS ? KW_ACL_TOPIC : KW_ACL_USER,
+                                   .pattern = KW_ACL_LITERAL,
+                                   .name = kw_str_of(item->name)};
+    const struct apply_item *owner = apply_find_owner(p->wanted, &literal);
+    if (owner != NULL && apply_find(p->wanted, kind, item->name) == NULL)
+        (void)append(&p->strays,
+                     (struct apply_change){.item = item,
+                                           .source = owner,
+                                           .note = kind == APPLY_TOPICS ? "topic" : "user"});
 }
 
 /* Brokers refuse a.b beside a_b, but their validation sees only one request at a time. */
@@ -243,5 +277,9 @@ void apply_plan_compare(struct apply_plan *p)
         if (apply_find(p->wanted, APPLY_ACLS, item->name) == NULL)
             compare_extra_acl(p, item);
     }
+    for (size_t i = 0; i < p->present.lists[APPLY_OWNED].count; i++)
+        find_stray(p, &p->present.lists[APPLY_OWNED].items[i], APPLY_TOPICS);
+    for (size_t i = 0; i < p->present.lists[APPLY_USERS].count; i++)
+        find_stray(p, &p->present.lists[APPLY_USERS].items[i], APPLY_USERS);
     find_collisions(p);
 }

@@ -48,7 +48,10 @@ struct apply_plan {
     struct apply_changes steps[APPLY_STEPS];
     bool prunes;                   /* set it before comparing */
     struct apply_changes unlisted; /* the removals that only pruning would make */
-    size_t drift; /* the number of changes, without the passwords of existing users */
+    struct apply_changes
+        strays;     /* topics and users under `owns` that no file lists; `note` has the kind */
+    size_t unowned; /* the number of ACLs that the files neither list nor own */
+    size_t drift;   /* the number of changes, without the unchecked passwords */
 };
 
 /* Then fill and sort p->present, and compare. */
@@ -58,6 +61,8 @@ void apply_plan_release(struct apply_plan *p);
 /* The change of this name, or NULL. */
 struct apply_change *apply_plan_find(const struct apply_plan *p, enum apply_step step,
                                      struct kw_str name);
+/* Whether the change writes a password that may be the same as before. */
+bool apply_is_unchecked(enum apply_step step, const struct apply_change *c);
 /* Whether an ACL of the cluster is still there afterwards. */
 bool apply_plan_keeps(const struct apply_plan *p, const struct apply_item *acl);
 

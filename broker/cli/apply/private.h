@@ -17,7 +17,8 @@ struct apply_run {
 
 /* ---- sources.c ---- */
 
-/* Fills and sorts an empty state. --check reads no passwords. */
+/* Fills and sorts an empty state. --check and --dry-run skip the password files that they cannot
+ * open. */
 int apply_read_sources(const struct cli_args *args, struct apply_state *state);
 
 /* ---- load.c ---- */

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <fts.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include "broker/cli/apply/file.h"
 #include "broker/cli/apply/private.h"
@@ -105,15 +106,17 @@ static bool read_operand(struct sources *s, const char *path)
     return ok;
 }
 
-static bool read_password(struct kb_arena *arena, struct apply_item *u)
+static bool read_password(struct kb_arena *arena, struct apply_item *u, bool is_needed)
 {
     const char *file = u->user.password_file;
     const char *slash = strrchr(u->path, '/');
     const struct kw_str folder = slash != NULL
                                      ? (struct kw_str){u->path, (int32_t)(slash - u->path)}
                                      : KW_STR(".");
-    char *password = cli_read_password(
-        *file == '/' ? file : APPLY_TEXT(arena, "%.*s/%s", CLI_STR(folder), file));
+    const char *path = *file == '/' ? file : APPLY_TEXT(arena, "%.*s/%s", CLI_STR(folder), file);
+    if (!is_needed && access(path, R_OK) != 0)
+        return true;
+    char *password = cli_read_password(path);
     if (password == NULL) {
         cli_error("%s:%u: %s: cannot use the password-file", u->path, u->line, u->name);
         return false;
@@ -133,9 +136,9 @@ int apply_read_sources(const struct cli_args *args, struct apply_state *state)
     for (size_t i = 0; ok && i < args->paths_count; i++)
         ok = read_operand(&s, args->paths[i]);
     ok = ok && (apply_files_finish(state, &error) || report(&error));
-    for (size_t i = 0; ok && !args->check && i < users->count; i++)
+    for (size_t i = 0; ok && i < users->count; i++)
         ok = users->items[i].user.password_file == NULL ||
-             read_password(&state->arena, &users->items[i]);
+             read_password(&state->arena, &users->items[i], !args->check && !args->dry_run);
     (void)kb_free(s.buffer);
     json_decref(s.seen);
     return ok ? CLI_OK : CLI_USAGE;

@@ -149,6 +149,30 @@ struct apply_item *apply_add_acl(struct apply_state *s, struct kw_acl acl, unsig
     return item;
 }
 
+void apply_add_owned(struct apply_state *s, struct kw_acl pattern, unsigned line)
+{
+    pattern.name = kw_str_of(apply_copy(&s->arena, pattern.name));
+    apply_add(s, APPLY_OWNED, apply_resource_key(&s->arena, &pattern), line)->acl = pattern;
+}
+
+const struct apply_item *apply_find_owner(const struct apply_state *s, const struct kw_acl *acl)
+{
+    bool is_wildcard = acl->pattern == KW_ACL_LITERAL && kw_str_is(acl->name, "*");
+    for (size_t i = 0; i < s->lists[APPLY_OWNED].count; i++) {
+        const struct apply_item *item = &s->lists[APPLY_OWNED].items[i];
+        const struct kw_acl *owned = &item->acl;
+        if (owned->resource != KW_ACL_ANY && owned->resource != acl->resource)
+            continue;
+        if (owned->pattern == KW_ACL_LITERAL
+                ? kw_str_is(owned->name, "*") ||
+                      (acl->pattern == KW_ACL_LITERAL && kw_str_equal(owned->name, acl->name))
+                : !is_wildcard &&
+                      strncmp(acl->name.data, owned->name.data, (size_t)owned->name.size) == 0)
+            return item;
+    }
+    return NULL;
+}
+
 /* Items and settings both start with their text. */
 static int by_text(const void *a, const void *b)
 {

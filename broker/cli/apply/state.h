@@ -7,7 +7,7 @@
 #include "proto/kafka/acl.h"
 
 /* The kinds before APPLY_PRINCIPALS are a file's sections. A file owns the ACLs of its principals,
- * and with --prune those of its resources. */
+ * and with --prune those of its resources and of the patterns under `owns`. */
 enum apply_kind {
     APPLY_TOPICS,
     APPLY_USERS,
@@ -15,6 +15,8 @@ enum apply_kind {
     APPLY_ACLS,
     APPLY_PRINCIPALS,
     APPLY_RESOURCES,
+    APPLY_OWNED, /* a file's patterns under `owns`, in `acl`; in a cluster, the names of all topics
+                  */
     APPLY_KINDS
 };
 extern const char *const apply_sections[APPLY_PRINCIPALS + 1]; /* up to a NULL */
@@ -29,23 +31,29 @@ struct apply_setting {
     const char *value; /* NULL: the broker hides it */
 };
 
+/* How a cluster's user compares with the file's password. */
+enum apply_password { APPLY_PASSWORD_UNCHECKED, APPLY_PASSWORD_SAME, APPLY_PASSWORD_DIFFERS };
+
 struct apply_item {
     const char *name;  /* unique within its kind */
     const char *path;  /* of its file, or "" */
     const char *doubt; /* why a file's rule probably matches nothing, or NULL */
     unsigned line;     /* in the file, or 0 */
     bool deleted;      /* for a principal: it is to have no ACLs */
+    bool optional;     /* a file's ACL that has no effect, and is neither added nor removed */
     struct apply_setting *settings;
     size_t settings_count;
     union {
         struct {
             int32_t partitions, factor; /* -1: the file does not say */
             struct kb_uuid id;
+            bool compacted; /* only in a cluster; also by the brokers' default */
         } topic;
         struct {
             const char *password_file, *password; /* may be NULL */
             int32_t iterations;
             int8_t mechanisms[CLI_SCRAM_MECHANISMS]; /* 0: none */
+            enum apply_password compared;
         } user;
         const char *entity[APPLY_PARTS]; /* NULL: no such part. "*": the default */
         struct kw_acl acl;               /* the ACL's strings end with a NUL */
@@ -62,6 +70,7 @@ struct apply_state {
     struct kb_arena arena; /* has all texts and settings */
     const char *path;      /* which new items get; borrowed */
     size_t acl_bytes;      /* of the names in the ACLs that files have added */
+    bool hides_acls;       /* a cluster that may have ACLs, which the caller cannot list */
 };
 
 void apply_state_init(struct apply_state *s);
@@ -73,6 +82,10 @@ struct apply_item *apply_add(struct apply_state *s, enum apply_kind kind, struct
 struct apply_item *apply_add_quota(struct apply_state *s, const struct kw_str entity[APPLY_PARTS],
                                    unsigned line);
 struct apply_item *apply_add_acl(struct apply_state *s, struct kw_acl acl, unsigned line);
+/* Only the resource, pattern and name count. The resource KW_ACL_ANY stands for all. */
+void apply_add_owned(struct apply_state *s, struct kw_acl pattern, unsigned line);
+/* The pattern under `owns` that covers every name which this one matches, or NULL. */
+const struct apply_item *apply_find_owner(const struct apply_state *s, const struct kw_acl *acl);
 /* Orders the items by name, path and line, and their settings by key. Repeated ACLs and resources
  * are dropped. The ACLs that differ only in their operation become neighbours. */
 void apply_state_sort(struct apply_state *s);

@@ -1,5 +1,6 @@
 #include "broker/cli/cmd/cleanup_change.h"
 
+#include <ctype.h>
 #include <stdckdint.h>
 #include <stdlib.h>
 
@@ -126,9 +127,12 @@ static struct value value_after(const struct cli_config_change *change,
 static int64_t limit_of(struct value v)
 {
     char *text = kb_asprintf("%.*s", CLI_STR(v.text));
-    int64_t limit = strtoll(text, NULL, 10);
+    char *end = NULL;
+    int64_t limit = strtoll(text, &end, 10);
+    bool is_refused =
+        isgraph((unsigned char)end[strspn(end, " \t")]); /* by the broker, as 90m is */
     (void)kb_free(text);
-    return limit < 0 || ckd_mul(&limit, limit, v.unit) ? INT64_MAX : limit;
+    return is_refused || limit < 0 || ckd_mul(&limit, limit, v.unit) ? INT64_MAX : limit;
 }
 
 static bool has_word(struct value v, const char *word)

@@ -22,7 +22,7 @@ static CLI_OPTION(opt_iterations, 0, "iterations", "4096..16384", CLI_NUMBER, ac
 static CLI_OPTION(opt_check, 0, "check", NULL, CLI_SWITCH, check,
                   "only compare; exit with 10 if the cluster differs");
 static CLI_OPTION(opt_prune, 0, "prune", NULL, CLI_SWITCH, access.prune,
-                  "also remove the unlisted ACLs on the files' topics and resources");
+                  "also remove the unlisted ACLs on resources that the files name or own");
 static CLI_OPTION(opt_disconnect, 0, "disconnect", NULL, CLI_SWITCH, access.disconnect,
                   "also close the user's open connections");
 static CLI_OPTION(opt_by, 0, "by", "LIST", CLI_TEXT, access.by,

@@ -147,6 +147,7 @@ static const struct {
     {KW_API_KVORUM_REGISTRY, "schema registry"},
     {KW_API_KVORUM_CLIENTS, "clients"},
     {KW_API_KVORUM_UNREAD, "unread records"},
+    {KW_API_KVORUM_PASSWORDS, "compare passwords"},
 };
 
 static const char introduction[] =

@@ -1,12 +1,18 @@
-/* kvorum client ls and disconnect, and the connections of a deleted user. */
+/* kvorum client ls and disconnect, and the connections of a user that is deleted or changed. */
 #include "broker/cli/cmd/access/client.h"
 
 #include <time.h>
 
+#include "broker/admin/client/security.h"
 #include "broker/admin/report/client_text.h"
-#include "broker/admin/report/clients.h"
+#include "proto/base/scoped.h"
 
-enum { SELECTOR_PARTS = CLI_CLIENT_ADDRESS + 1, ROUNDS_MAX = 4, ROUND_PAUSE_MS = 500 };
+enum {
+    SELECTOR_PARTS = CLI_CLIENT_ADDRESS + 1,
+    ROUNDS_MAX = 4,
+    ROUND_PAUSE_MS = 500,
+    NAMED_MAX = 10
+};
 
 #define STAY_OPEN "its connections stay open"
 
@@ -183,4 +189,58 @@ void cli_user_warn_if_connected(const struct cli_args *args, const char *user)
     else if (!known)
         cli_error("warning: any open connections of user %s keep working", user);
     cli_client_nodes_release(&nodes);
+}
+
+/* ---- a changed password ---- */
+
+void cli_user_list_connections(const struct cli_args *args, struct cli_client_nodes *ret)
+{
+    CLI_GAPS_EXCUSED; /* only for advice */
+    static const Kvorum__ClientsRequest all = KVORUM__CLIENTS_REQUEST__INIT;
+    struct cli_cluster c = {.nodes_only = true};
+    (void)cli_cluster_probe(args, &c);
+    cli_client_nodes_of(args, &c, ret);
+    cli_cluster_release(&c);
+    cli_client_nodes_ask(ret, &all, args->timeout_ms);
+}
+
+uint64_t cli_user_count_connections(const struct cli_client_nodes *nodes, const char *user,
+                                    struct kb_buf *names)
+{
+    const char *own = cli_security_user(nodes->args->security);
+    bool is_own = own != NULL && strcmp(own, user) == 0;
+    json_auto_t *seen = json_object();
+    uint64_t count = 0;
+    for (size_t i = 0; i < nodes->count; i++) {
+        const Kvorum__ClientsResponse *r = nodes->list[i].response;
+        for (size_t k = 0; r != NULL && k < r->n_clients; k++) {
+            const Kvorum__ClientUsage *u = r->clients[k];
+            const struct kw_str id = kw_str_of_view(kc_view(&u->client_id));
+            if (u->connections == 0 || !kw_str_is(kw_str_of(u->user), user) ||
+                (is_own && kw_str_is(id, "kvorum")))
+                continue;
+            count += u->connections;
+            char *name = kb_asprintf("client \"%.*s\" at %.*s", CLI_STR(id),
+                                     CLI_STR(kw_str_of(u->address)));
+            size_t named = json_object_size(seen);
+            (void)json_object_set_new_nocheck(seen, name, json_true());
+            if (names != NULL && json_object_size(seen) > named && named <= NAMED_MAX)
+                kb_buf_printf(names, "%s%s", named > 0 ? ", " : "",
+                              named < NAMED_MAX ? name : "and others");
+            (void)kb_free(name);
+        }
+    }
+    return count;
+}
+
+void cli_user_warn_of_old_password(const struct cli_client_nodes *nodes, const char *user)
+{
+    KB_SCOPED_BUF names = {0};
+    uint64_t count = cli_user_count_connections(nodes, user, &names);
+    if (count > 0)
+        cli_error("warning: user %s has %" PRIu64 " open connection%s with the old password: %s. "
+                  "These clients keep working, and fail at their next login unless they get the "
+                  "new one. After a leak, run: %s",
+                  user, count, CLI_PLURAL(count), (const char *)names.data,
+                  KW_COMMAND("kvorum client disconnect user:%s", user));
 }

@@ -71,7 +71,7 @@ const char *cli_principal_doubt(const char *principal)
     return *principal == 'U' ? user_doubt(name) : identity_doubt(name);
 }
 
-static const char *resource_doubt(const struct kw_acl *acl, const char *name)
+const char *cli_resource_doubt(const struct kw_acl *acl, const char *name)
 {
     const char *star = strchr(name, '*');
     bool literal = acl->pattern == KW_ACL_LITERAL;
@@ -99,7 +99,7 @@ const char *cli_acl_doubt(const struct kw_acl *acl)
     char *name = kb_asprintf("%.*s", CLI_STR(acl->name));
     const char *doubt = cli_principal_doubt(principal);
     if (doubt == NULL)
-        doubt = resource_doubt(acl, name);
+        doubt = cli_resource_doubt(acl, name);
     (void)kb_free(principal);
     (void)kb_free(name);
     if (doubt != NULL)

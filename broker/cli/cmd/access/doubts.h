@@ -9,6 +9,8 @@
 #define CLI_DOUBT "probably matches nothing"
 
 const char *cli_acl_doubt(const struct kw_acl *acl);
+/* Judges only the resource's type, pattern and this name. */
+const char *cli_resource_doubt(const struct kw_acl *acl, const char *name);
 const char *cli_principal_doubt(const char *principal);
 /* Either may be NULL. "*" is the default. */
 const char *cli_quota_doubt(const char *user, const char *client_id);

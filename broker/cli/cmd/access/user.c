@@ -198,6 +198,34 @@ static int check_expectation(struct cli_client *c, struct kb_arena *arena)
     return exists ? CLI_FAILED : CLI_NOT_FOUND;
 }
 
+/* Also names the connections that outlast the old password. Apache Kafka cannot list them. */
+static int save(struct cli_client *c, struct kb_arena *arena,
+                const struct kw_alter_user_scram_credentials_request *rq, const char *password)
+{
+    struct cli_password next = {c->args->operands[0], password, .differs = true};
+    struct cli_client_nodes nodes;
+    bool is_in_use = false;
+    int r = CLI_OK;
+    cli_client_renew(c); /* the password may have been typed */
+    uint64_t mark = cli_gaps_mark();
+    const struct kw_api_versions_response *versions = cli_client_versions(c, arena);
+    (void)cli_gaps_excuse(mark); /* only for advice */
+    if (cli_finalized_level(versions) == 0)
+        return alter(c, arena, rq, "saved");
+    cli_user_list_connections(c->args, &nodes);
+    cli_client_renew(c);
+    if (cli_user_count_connections(&nodes, next.user, NULL) > 0) /* perhaps with a token */
+        r = find_user(c, arena, &is_in_use);
+    if (r == CLI_OK && is_in_use && cli_passwords_can_compare(versions))
+        r = cli_passwords_compare(c, &next, 1);
+    if (r == CLI_OK)
+        r = alter(c, arena, rq, "saved");
+    if (r == CLI_OK && is_in_use && next.differs)
+        cli_user_warn_of_old_password(&nodes, next.user);
+    cli_client_nodes_release(&nodes);
+    return r;
+}
+
 /* Both mechanisms change in one request, so that no old password stays valid. */
 static int set_user(struct cli_client *c, struct kb_arena *arena)
 {
@@ -215,8 +243,9 @@ static int set_user(struct cli_client *c, struct kb_arena *arena)
         cli_user_credential(arena, user, KS_SCRAM_SHA_512, iterations, password)};
     const struct kw_alter_user_scram_credentials_request rq = {
         .upsertions = upsertions, .upsertions_count = CLI_SCRAM_MECHANISMS};
+    r = save(c, arena, &rq, password);
     (void)kb_free(password);
-    return alter(c, arena, &rq, "saved");
+    return r;
 }
 
 /* The user stays deleted if its connections cannot be closed. */

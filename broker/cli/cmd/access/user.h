@@ -22,4 +22,15 @@ cli_user_credential(struct kb_arena *arena, const char *user, enum ks_mechanism 
 int cli_user_alter(struct cli_client *c, struct kb_arena *arena,
                    const struct kw_alter_user_scram_credentials_request *rq);
 
+/* ---- passwords.c ---- */
+
+struct cli_password {
+    const char *user, *password; /* borrowed */
+    bool differs;                /* the result: a mechanism has another password, or none */
+};
+/* Whether the cluster that sent this response, which may be NULL, compares passwords. */
+bool cli_passwords_can_compare(const struct kw_api_versions_response *versions);
+/* Needs Alter on the cluster. */
+int cli_passwords_compare(struct cli_client *c, struct cli_password *list, size_t count);
+
 #endif
