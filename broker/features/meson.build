@@ -79,6 +79,7 @@ features_lib = static_library('features', files(
     'mirror/sync_source.c',
     'mirror/sync_survey.c',
     'mirror/sync_topics.c',
+    'mirror/sync_users.c',
     'mirror/update.c',
     'mirror/verify.c',
     'mirror/verify_compare.c',

@@ -1,9 +1,14 @@
 """Which ACLs a mirror copies, and ACL commands on a source that allows everyone."""
+import json
+
 import pytest
 from apache import new_kafka, settings, wait_in_sync
+from brokers import free_ports
 from data import commit, fill
 from load import wait_until
 from mirrors import Mirror, admin_of
+from pairs import StandbySteps, page
+from programs import kvorum
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
 CLOSED = AUTHORIZER | {"super.users": "User:ANONYMOUS"}
@@ -88,23 +93,109 @@ def test_acl_commands_on_a_cluster_that_allows_everyone(bench, new_cluster, prod
     assert "locks out" in admin.run("acl", "deny", "User:*", "write", "topic:orders").stderr
 
 
-def test_an_application_that_has_moved_keeps_its_group(mirror, source, target):
+def differences(report):
+    return {row["name"] for row in report["access_differences"]}
+
+
+def test_after_a_switch_acls_stay_and_changes_are_named(mirror, source, target):
+    def change(words):
+        admin_of(source)("acl", *words.split(), *(["--yes"] if words.startswith("rm") else []))
+
+    def warns():
+        return "has revoked access" in mirror.admin.run("health").stderr
+
     grant(source)
     fill(source, "later", [1])
+    change("allow User:billing read topic:orders group:billing")
     mirror.create("--acls", "--exclude-groups", "console-.*")
     wait_until("the ACLs are copied", lambda: "Allow User:etl Read group:billing" in acls(target))
     mirror("promote", "--topics", "orders", "--yes")
+    frozen = acls(target)
     admin_of(source)("group", "rm", "billing", "--yes")
-    commit(source, "next", "later", 1)
-    wait_until("a poll", lambda: "Allow User:etl Read group:next" in acls(target))
-    assert "Allow User:etl Read group:billing" in acls(target)
+    change("rm User:billing")
+    change("rm User:shop")
+    retired = {"allow User:billing Read topic:orders", "allow User:billing Read group:billing", "allow User:shop Write transactional-id:shop-*"}
+    mirror.wait("the retired team is named", lambda status: differences(status) == retired)
+    assert not warns()
+
+    for words, named in ("rm User:etl", "allow User:etl Read topic:later"), ("deny User:leaver read topic:*", "deny User:leaver Read topic:later"):
+        change(words)
+        mirror.wait("the revocation is named", lambda status, named=named: named in differences(status))
+        assert warns() and acls(target) == frozen
+        for command in ["status"], ["verify", "--topics", "later"], ["promote", "--dry-run"]:
+            assert f"access differs: {named}" in mirror(*command)
+        mirror.admin("acl", *(["rm", *named.split(), "--yes"] if "etl" in named else named.split()))
+        frozen ^= {named[0].upper() + named[1:]}
+        wait_until("the change is taken over", lambda: not warns())
+    mirror.admin("acl", "allow", "User:shop", "write", "transactional-id:shop-*")
+    mirror.wait("an ACL that is kept is no difference", lambda status: not any("shop" in name for name in differences(status)))
+
+
+def test_acls_follow_again_after_a_rehearsal(mirror, source, target):
+    grant(source)
+    fill(source, "later", [1])
+    mirror.create()
+    mirror.wait_copied({"orders": 3, "later": 1})
+    wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
+    mirror("failover", "--topics", "orders", "--yes")
     admin_of(source)("acl", "rm", "User:etl", "--yes")
-    wait_until("a revocation still arrives", lambda: "Allow User:etl Read group:billing" not in acls(target))
+    mirror.wait("the revocation is named", differences)
+    mirror.admin("topic", "rm", "orders", "--yes")
+    mirror("recopy", "orders", "--yes")
+    mirror.wait("it arrives", lambda status: not differences(status) and acls(target) == acls(source))
+
+
+def test_a_standby_has_the_rights_of_its_applications(new_cluster, tmp_path):
+    def secured(node):
+        return CLOSED | {"listeners": f"{node.cluster.credentials.node_settings(node)['listeners']},SASL_PLAINTEXT://{node.host}:{ports.pop(0)}",
+                         "sasl.enabled.mechanisms": "SCRAM-SHA-512"}
+
+    ports = free_ports(2)
+    primary_port, standby_port = ports
+    primary, standby = new_cluster(settings=secured), new_cluster(settings=secured)
+    (tmp_path / "password").write_text("secret")
+    for cluster in primary, standby:
+        admin_of(cluster)("acl", "allow", "User:mirror", "read,describe-configs", "topic:*")
+        admin_of(cluster)("acl", "allow", "User:mirror", "describe,describe-configs", "group:*", "cluster")
+    admin_of(standby)("acl", "allow", "User:monitoring", "describe", "cluster")
+    for user in "mirror", "shop", "without-rights":
+        admin_of(primary)("user", "set", user, lines=["secret"])
+    admin_of(primary)("acl", "allow", "User:shop", "read,write", "topic:orders")
+    fill(primary, "orders", range(3))
+    mirror = Mirror(standby, f"127.0.0.1:{primary_port}", "standby")
+    mirror.write_secrets({"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "mirror", "sasl.password": "secret"})
+    for flags in ["--no-acls"], ["--topics", "orders"]:
+        assert "no ACLs" in mirror.create("--dry-run", *flags)
+    admin_of(standby)("acl", "allow", "User:own", "read", "topic:*")
+    assert "no ACLs" in mirror.create("--dry-run")
+    admin_of(standby)("acl", "rm", "User:own", "--yes")
+
+    steps = StandbySteps(standby, "Create the standby", {"primary-1:9092": mirror.source})
+    steps.run("create")
+    assert "already exists" in steps.run("create").out
+    mirror.wait_copied({"orders": 3})
+    assert differences(json.loads(steps.run("verify", 1, "-o json").out)) == {"User:shop"}
+    mirror.admin("user", "set", "shop", lines=["secret"])
+    steps.run("verify")
+    mirror("pause")
+    admin_of(primary)("acl", "allow", "User:shop", "read", "group:shop")
+    assert "allow User:shop Read group:shop: only the source has this ACL" in steps.run("verify", 1, timeout="4s").out
+    primary.broker(1).kill()
+    page("Fail over", primary, standby).run("failover")
+    login = "-b", f"127.0.0.1:{standby_port}", "--user", "shop", "--password-file", tmp_path / "password", "--timeout=60s"
+    assert kvorum("produce", "orders", "--value", "new", *login).returncode == 0
+
+
+def test_an_unsecured_side_gets_no_acls_by_default(new_cluster, source):
+    grant(source)
+    unsecured = new_cluster()
+    assert "no ACLs" in Mirror(unsecured, source.bootstrap()).create()
+    assert "no ACLs" in Mirror(new_cluster(settings=CLOSED), unsecured.bootstrap()).create("--dry-run")
 
 
 def test_a_new_filter_narrows_acls_only_on_request(mirror, source, target):
     grant(source)
-    mirror.create()
+    mirror.create("--no-acls")
     mirror("alter", "--acls")
     wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
     assert "Add --wide-acls" in mirror("alter", "--exclude-groups", "console-.*", code=1)

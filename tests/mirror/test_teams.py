@@ -1,4 +1,6 @@
-"""Three teams leave Apache Kafka one after another, by the manual, while a backlog fills the link."""
+"""Three teams leave Apache Kafka one after another, by the manual, while a backlog fills the link.
+
+Each has a SCRAM user and ACLs there, which are removed after its switch. Here it has a certificate, and only the copied ACLs."""
 import collections
 import contextlib
 import itertools
@@ -9,16 +11,20 @@ from concurrent import futures
 import apache
 import history
 import pytest
+from admin_command import Admin
+from applying import AS_SUPER_USER
+from brokers import free_ports
 from compare import PATIENCE_S, ask, bounds
 from conftest import SMALL
-from libraries import Library, tls_files
+from libraries import Library
 from load import wait_until
-from manual import steps
+from manual import secrets, steps
 from mirrors import Mirror
 from traffic import create_topics
 
 MB = 1000000
 BACKLOG_BYTES = 120 * MB
+PASSWORD = "change-me"  # as in the manual
 
 
 class Team:
@@ -34,12 +40,23 @@ class Team:
     def start(self, cluster, produces=True):
         self.stopping.clear()
         (self.producing.set if produces and self.produces else self.producing.clear)()
-        self.process = Library(self.library, cluster.bootstrap(), self.log, tls_files(cluster))
+        if authority := cluster.credentials.authority:
+            tls = {"ca": str(authority), "store": f"{cluster.credentials.certificate(self.group)}.store"}
+            self.process = Library(self.library, cluster.bootstrap(), self.log, tls)
+        else:
+            self.process = Library(self.library, cluster.for_teams, self.log, generated=(self.write_login(), {}))
         self.process.listeners["reader"] = self
         self.call("writer", "producer", "default")
         self.thread = threading.Thread(target=self.produce)
         self.thread.start()
         self.call("reader", "consumer", "default", self.group, self.reads)
+
+    def write_login(self):
+        (folder := self.log.with_suffix("")).mkdir(exist_ok=True)
+        (folder / "kafkajs.cjs").write_text(f"module.exports = {{sasl: {{mechanism: 'scram-sha-512', username: '{self.group}', password: '{PASSWORD}'}}}};")
+        (folder / "librdkafka.properties").write_text(
+            f"security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.username={self.group}\nsasl.password={PASSWORD}\n")
+        return folder
 
     def call(self, *words):
         assert self.process.ask(*words).result(PATIENCE_S) is None
@@ -123,8 +140,23 @@ class Migration:
             times.append(time.monotonic())
         team.start(self.target)
         team.wait_working()
-        return {name: round(end - start, 1) for name, start, end in (
+        figures = {name: round(end - start, 1) for name, start, end in (
             ("stopped_s", began, time.monotonic()), ("close_s", began, times[0]), ("promote_s", *times[:2]), ("verify_s", *times[1:]))}
+        self.retire(team)
+        return figures
+
+    def retire(self, team):
+        """Removes the team's user and ACLs from the source. It must go on here."""
+        admin, user = Admin(self.target.binary, self.source.brokers), f"User:{team.group}"
+        admin("acl", "rm", user, "--yes")
+        admin("user", "rm", team.group, "--yes")
+        self.mirror.wait("the removal is named", lambda s: any(user in (row["name"] or "") for row in s["access_differences"]))
+        if team.results:  # the team reads a topic that is still copied, so the operator must decide that it keeps that right
+            assert "has revoked access" in self.mirror.admin.run("health").stderr
+            self.mirror.admin("acl", "allow", user, "read", f"topic:{team.reads}")
+            self.mirror.wait("the ACL is this cluster's", lambda s: all(f"topic:{team.reads}" not in row["name"] for row in s["access_differences"]))
+        assert "has revoked access" not in self.mirror.admin.run("health").stderr
+        team.wait_working()
 
     def prepare(self, topic):
         page = self.page("One team at a time", {"orders|invoices": topic})
@@ -132,6 +164,29 @@ class Migration:
         self.verify(page)
         page.run("--dry-run")
         return page
+
+
+def secured(link, broker, port):
+    """The mirror and the teams log in. The test itself stays on the plaintext listener, as the super user."""
+    settings = link.settings(broker)
+    login = "org.apache.kafka.common.security.scram.ScramLoginModule required;"
+    return settings | AS_SUPER_USER | {key: f"{settings[key]},TEAMS://{broker.host}:{port}" for key in ("listeners", "advertised.listeners")} | {
+        "listener.security.protocol.map": "CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,FAR:SASL_PLAINTEXT,TEAMS:SASL_PLAINTEXT",
+        "sasl.enabled.mechanisms": "SCRAM-SHA-512", **{f"listener.name.{name}.scram-sha-512.sasl.jaas.config": login for name in ("far", "teams")}}
+
+
+def admit(source, mirror, teams):
+    admin = Admin(mirror.target.binary, source.brokers)
+    admin("user", "set", "mirror", lines=[PASSWORD])
+    admin("acl", "allow", "User:mirror", "read,describe-configs", "topic:*")
+    admin("acl", "allow", "User:mirror", "describe,describe-configs", "group:*", "cluster")
+    mirror.write_secrets({key: value for key, value in secrets(source, mirror.source).items() if not key.startswith("ssl.")}
+                         | {"security.protocol": "SASL_PLAINTEXT"})
+    for team in teams:
+        for cluster in admin, mirror.admin:
+            cluster("user", "set", team.group, lines=[PASSWORD])
+        admin("acl", "allow", f"User:{team.group}", "read", f"topic:{team.reads}", f"group:{team.group}")
+        admin("acl", "allow", f"User:{team.group}", "write", f"topic:{team.produces or team.results}")
 
 
 def write_backlog(source, size_bytes):
@@ -159,8 +214,10 @@ def lived_in(source, topics, groups, history_bytes, backlog_bytes):
     pytest.param(3, 200, 2000, 2 * MB, 500 * MB, id="full", marks=pytest.mark.long)])
 def test_three_teams_move_one_after_another(bench, new_cluster, link, note, request, tmp_path, brokers, topics, groups, history_bytes, backlog_bytes):
     source = apache.new_kafka(bench, "4.4", brokers)
-    for broker in source.brokers:
-        broker.write_config(apache.settings(brokers) | link.settings(broker) | dict.fromkeys(("offsets.topic.num.partitions", "log.cleaner.backoff.ms")))
+    ports = dict(zip(source.brokers, free_ports(brokers), strict=True))
+    source.for_teams = ",".join(f"{broker.host}:{port}" for broker, port in ports.items())
+    for broker, port in ports.items():
+        broker.write_config(apache.settings(brokers) | secured(link, broker, port) | dict.fromkeys(("offsets.topic.num.partitions", "log.cleaner.backoff.ms")))
     source.start()
     target = new_cluster(3, dict.fromkeys(SMALL.keys() - {"kvorum.reserve.bytes"}), "separate-mtls")
     apache.wait_in_sync(source)
@@ -168,12 +225,13 @@ def test_three_teams_move_one_after_another(bench, new_cluster, link, note, requ
     shop = Team("kafkajs", tmp_path / "shop.log", "shop", "orders", produces="orders")
     bank = Team("kafkajs", tmp_path / "bank.log", "bank", "payments", produces="payments")
     reporting = Team("librdkafka", tmp_path / "reporting.log", "reporting", "orders", results="reports")
+    mirror = Mirror(target, link.bootstrap())
+    admit(source, mirror, (shop, bank, reporting))
     for team in shop, bank, reporting:
         request.addfinalizer(team.stop)
         team.start(source)
-    mirror = Mirror(target, link.bootstrap())
     migration = Migration(source, mirror, link)
-    mirror.create("--exclude-topics", "backlog")
+    mirror.create("--acls", "--exclude-topics", "backlog")
     wait_until("the history is copied", mirror.status, 180, 1, accept=lambda s: s and s["size_bytes"] > 11 * history_bytes and s["min_lag_records"] < 100)
     mirror("alter", "--exclude-topics", "", "--yes")
     mirror.wait("the backlog fills the link", lambda s: s["offsets_wait_for"] and (s["lag_bytes"] or 0) > 60 * MB)

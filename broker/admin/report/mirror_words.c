@@ -209,6 +209,12 @@ static void warn_of_mirror(const Kvorum__MirrorStatus *m, json_t *list)
                       m->name, cli_mirror_late_topics(m), cli_mirror_late_topics(m) == 1 ? "" : "s",
                       KW_COMMAND("kvorum mirror status %s", m->name));
     cli_sentence_add(list, &text);
+    if (m->sync != NULL && m->sync->access != NULL && m->sync->access->revoked_count > 0)
+        kb_buf_printf(&text,
+                      "the source of mirror %s has revoked access to topics that are still "
+                      "copied, but this cluster has not. See: %s",
+                      m->name, KW_COMMAND("kvorum mirror status %s", m->name));
+    cli_sentence_add(list, &text);
     if (m->sync != NULL)
         warn_of_groups(m, list);
 }

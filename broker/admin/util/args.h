@@ -120,6 +120,7 @@ struct cli_mirror_options {
     bool quick;
     bool acls;
     bool wide_acls;
+    bool no_acls;
 };
 
 struct cli_schema_options {

@@ -21,6 +21,8 @@ static CLI_OPTION(opt_acls, 0, "acls", NULL, CLI_SWITCH, mirror.acls,
                   "also copy ACLs, no wider than the selection");
 static CLI_OPTION(opt_wide_acls, 0, "wide-acls", NULL, CLI_SWITCH, mirror.wide_acls,
                   "like --acls, but keep wildcards, prefixes and the cluster's ACLs");
+static CLI_OPTION(opt_no_acls, 0, "no-acls", NULL, CLI_SWITCH, mirror.no_acls,
+                  "copy no ACLs, even from a whole cluster into an empty one");
 static CLI_OPTION(opt_despite_errors, 0, "force", NULL, CLI_SWITCH, force,
                   "continue although the check finds errors");
 static CLI_OPTION(opt_skip_deleted, 0, "skip-deleted", NULL, CLI_SWITCH, mirror.skip_deleted,
@@ -68,7 +70,8 @@ static const struct cli_command commands[] = {
      .run = cli_mirror_create,
      .options = {&cli_opt_yes, &opt_source, &opt_topic_pattern, &opt_group_pattern,
                  &opt_exclude_topics, &opt_exclude_groups, &opt_start, &opt_deletions, &opt_acls,
-                 &opt_wide_acls, &opt_despite_errors, &cli_opt_dry_run, &cli_opt_throttle},
+                 &opt_wide_acls, &opt_no_acls, &opt_despite_errors, &cli_opt_dry_run,
+                 &cli_opt_throttle},
      .operands = {"NAME", 1, 1},
      .summary = "check another cluster, then copy its topics and groups with the same offsets",
      .description = "This cluster's brokers do the copying. The copied topics are read-only until "

@@ -23,6 +23,15 @@ int sync_acl_order(const void *left, const void *right)
     return 0;
 }
 
+struct kw_str sync_acl_user(const struct kw_acl *acl)
+{
+    const struct kw_str type = KW_STR("User:");
+    const struct kw_str p = acl->principal;
+    return p.size >= type.size && memcmp(p.data, type.data, (size_t)type.size) == 0
+               ? (struct kw_str){p.data + type.size, p.size - type.size}
+               : kw_str_null();
+}
+
 static void sort_unique(struct sync_acls *list)
 {
     size_t kept = 0;
@@ -107,7 +116,7 @@ static struct sync_acls selected_resources(struct node_task *t, const struct syn
     }
     for (size_t i = 0; i < meta_image_topics_count(t->node->image); i++) {
         const struct meta_topic *copy = meta_image_topic_at(t->node->image, i);
-        if (is_copy(copy, m) && copy->mirrored->state == META_MIRRORED_COPYING)
+        if (is_copy(copy, m))
             add_resource(t, s, &all, literal(KW_ACL_TOPIC, kw_str_of(copy->name)));
     }
     sort_unique(&all);
@@ -157,6 +166,24 @@ bool sync_narrow_acls(struct node_task *t, const struct sync_survey *s, const st
     return true;
 }
 
+bool sync_acl_covers_copy(const struct meta_image *image, const struct meta_mirror *m,
+                          const struct kw_acl *acl, const struct kb_regex *narrowed)
+{
+    char *name = kb_strndup(acl->name.data, is_wildcard(acl) ? 0 : (size_t)acl->name.size);
+    size_t size = strlen(name) + (acl->pattern == KW_ACL_LITERAL && !is_wildcard(acl));
+    size_t end = acl->resource == KW_ACL_TOPIC ? meta_image_topics_count(image) : 0;
+    bool covers = false;
+    for (size_t i = meta_image_topic_lower_bound(image, name); !covers && i < end; i++) {
+        const struct meta_topic *t = meta_image_topic_at(image, i);
+        if (strncmp(t->name, name, size) != 0)
+            break;
+        covers = is_copy(t, m) && t->mirrored->state == META_MIRRORED_COPYING &&
+                 sync_matches(narrowed, kw_str_of(t->name));
+    }
+    (void)kb_free(name);
+    return covers;
+}
+
 static int shown_size(struct kw_str text)
 {
     return text.size < SHOWN_BYTES_MAX ? text.size : SHOWN_BYTES_MAX;
@@ -164,6 +191,7 @@ static int shown_size(struct kw_str text)
 
 char *sync_acl_text(struct kb_arena *arena, const struct kw_acl *acl)
 {
+    bool has_host = !kw_str_is(acl->host, "*");
     bool is_cluster = acl->resource == KW_ACL_CLUSTER;
     const char *kind = is_cluster                      ? "cluster"
                        : acl->resource == KW_ACL_TOPIC ? "topic"
@@ -171,9 +199,10 @@ char *sync_acl_text(struct kb_arena *arena, const struct kw_acl *acl)
                        : acl->resource == KW_ACL_TRANSACTIONAL_ID
                            ? "transactional-id"
                            : kw_acl_resource_name(acl->resource);
-    return kb_arena_printf(arena, "%s %.*s %s %s%s%.*s%s", kw_acl_permission_name(acl->permission),
-                           shown_size(acl->principal), acl->principal.data,
-                           kw_acl_operation_name(acl->operation), kind, is_cluster ? "" : ":",
-                           is_cluster ? 0 : shown_size(acl->name), acl->name.data,
-                           acl->pattern == KW_ACL_LITERAL ? "" : "*");
+    return kb_arena_printf(
+        arena, "%s %.*s %s %s%s%.*s%s%s%.*s", kw_acl_permission_name(acl->permission),
+        shown_size(acl->principal), acl->principal.data, kw_acl_operation_name(acl->operation),
+        kind, is_cluster ? "" : ":", is_cluster ? 0 : shown_size(acl->name), acl->name.data,
+        acl->pattern == KW_ACL_LITERAL ? "" : "*", has_host ? " --host " : "",
+        has_host ? shown_size(acl->host) : 0, acl->host.data);
 }

@@ -12,6 +12,8 @@ struct sync_acls {
     size_t count;
 };
 int sync_acl_order(const void *left, const void *right);
+/* NAME for the principal User:NAME, and otherwise null. */
+struct kw_str sync_acl_user(const struct kw_acl *acl);
 
 /* The mirror has a filter, or this cluster had topics of its own before it. Otherwise one cluster
  * replaces the other, and no ACL reaches too far. */
@@ -28,6 +30,11 @@ bool sync_narrow_acls(struct node_task *t, const struct sync_survey *s, const st
 #define SYNC_TOO_MANY_ACLS                                                                         \
     "the ACLs are too many once they are narrowed to the selection. Select less, or use "          \
     "--wide-acls"
+
+/* Whether the entry applies to a topic that m copies and is not promoting. `narrowed` limits the
+ * topics, and may be NULL. */
+bool sync_acl_covers_copy(const struct meta_image *image, const struct meta_mirror *m,
+                          const struct kw_acl *acl, const struct kb_regex *narrowed);
 
 /* Such as "Deny User:* Write topic:orders", with long names cut short. NULL if the arena refuses.
  */

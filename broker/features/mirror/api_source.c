@@ -101,8 +101,9 @@ void api_mirror_source(struct node_request *rq)
 
 /* ---- reports ---- */
 
-static Kvorum__MirrorSyncStatus__Topic **
-describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_t *ret_count)
+static Kvorum__MirrorSyncStatus__Topic **describe_notes(struct node_request *rq,
+                                                        const struct mirror_notes *notes,
+                                                        bool of_topics, size_t *ret_count)
 {
     Kvorum__MirrorSyncStatus__Topic *items = api_new_array(rq, Kvorum__MirrorSyncStatus__Topic,
                                                            notes->count);
@@ -110,7 +111,7 @@ describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_
                                                              sizeof(void *));
     for (size_t i = 0; !rq->arena.failed && i < notes->count; i++) {
         const struct mirror_note *note = &notes->items[i];
-        if (note->name.data != NULL && !may_describe(rq, KW_ACL_TOPIC, note->name))
+        if (of_topics && note->name.data != NULL && !may_describe(rq, KW_ACL_TOPIC, note->name))
             continue;
         kvorum__mirror_sync_status__topic__init(&items[i]);
         items[i].name = kc_str(note->name.data);
@@ -118,6 +119,28 @@ describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_
         list[(*ret_count)++] = &items[i];
     }
     return list;
+}
+
+static Kvorum__MirrorSyncStatus__Topic **
+describe_topics(struct node_request *rq, const struct mirror_notes *notes, size_t *ret_count)
+{
+    return describe_notes(rq, notes, true, ret_count);
+}
+
+/* Describe on the cluster, which the request needs, also lists ACLs and users. Returns NULL if the
+ * arena refuses an allocation. */
+static Kvorum__MirrorAccessStatus *describe_access(struct node_request *rq,
+                                                   const struct mirror_access_report *r)
+{
+    Kvorum__MirrorAccessStatus *ret = kb_arena_new(&rq->arena, Kvorum__MirrorAccessStatus);
+    if (ret == NULL)
+        return NULL;
+    kvorum__mirror_access_status__init(ret);
+    ret->differences = describe_notes(rq, &r->differences, false, &ret->n_differences);
+    KC_SET(ret, differences_count, r->differences.total);
+    KC_SET(ret, revoked_count, r->revoked_count);
+    KC_SET(ret, switched, r->switched);
+    return ret;
 }
 
 static Kvorum__MirrorSyncStatus__Group **
@@ -246,6 +269,7 @@ static void on_inventory(void *arg, const struct mirror_inventory_result *r)
     add_dropped(rq, r, &found);
     add_bounds(rq, r->survey, &found);
     found.promoted = describe_promoted(rq, &r->promoted);
+    found.access = describe_access(rq, &r->access);
     found.affected_groups = describe_groups(rq, &r->affected_groups, &found.n_affected_groups);
     found.selected_groups = describe_groups(rq, &r->selected_groups, &found.n_selected_groups);
     KC_SET(&found, affected_groups_count, r->affected_groups.total);
@@ -288,6 +312,7 @@ Kvorum__MirrorSyncStatus *api_mirror_sync_status(struct node_request *rq,
     ret->skipped_groups = describe_groups(rq, &r->skipped_groups, &ret->n_skipped_groups);
     ret->waiting_groups = describe_groups(rq, &r->waiting_groups, &ret->n_waiting_groups);
     ret->promoted = describe_promoted(rq, &r->promoted);
+    ret->access = describe_access(rq, &r->access);
     describe_offsets(rq, r, ret);
     describe_denials(rq, m, ret);
     return rq->arena.failed ? NULL : ret;

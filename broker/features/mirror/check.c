@@ -7,7 +7,6 @@
 #include "broker/features/mirror/sync_configs.h"
 #include "broker/features/mirror/sync_private.h"
 #include "coordinator/metadata/access/acl.h"
-#include "coordinator/metadata/access/scram.h"
 
 enum {
     CHECKS_MAX = 4,
@@ -177,42 +176,27 @@ static void on_log_dirs(struct node_task *t, void *arg, struct mirror_response *
         sync_each_size(&((struct mirror_check *)arg)->survey, response, take_size, arg);
 }
 
-static bool exists_here(const struct meta_image *image, const char *user,
-                        const struct kw_describe_user_scram_credentials_response_result *from)
-{
-    for (int32_t i = 0; i < from->credential_infos_count; i++) {
-        int8_t mechanism = from->credential_infos[i].mechanism;
-        if (ks_is_scram(mechanism) &&
-            meta_scram_find(image, user, (enum ks_mechanism)mechanism) == NULL)
-            return false;
-    }
-    return true;
-}
-
 static void on_users(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_check *c = arg;
     const struct kw_describe_user_scram_credentials_response *r = response->message;
-    size_t missing = 0;
     if (response->result == MIRROR_UNSUPPORTED ||
         !check_was_told(c, "SCRAM users", response, r != NULL ? r->error_code : (int16_t)KW_NONE) ||
         r == NULL)
         return;
-    for (int32_t i = 0; i < r->results_count; i++) {
-        struct kw_str name = r->results[i].user;
-        char *user = kb_arena_strndup(&t->arena, name.data, (size_t)name.size);
-        if (exists_here(t->node->image, user, &r->results[i]))
-            continue;
-        if (missing++ < USERS_MAX && name.size <= USER_BYTES_MAX)
+    const struct sync_users missing = sync_missing_users(t, r);
+    for (size_t i = 0; i < missing.count && i < USERS_MAX; i++) {
+        const struct kw_str name = missing.names[i];
+        if (name.size <= USER_BYTES_MAX)
             *NODE_PUSH(&t->arena, c->result.missing_users, c->result.n_missing_users) =
-                (ProtobufCBinaryData){(size_t)name.size, (uint8_t *)user};
+                (ProtobufCBinaryData){(size_t)name.size, (uint8_t *)kc_str(name.data)};
     }
-    if (missing > 0)
+    if (missing.count > 0)
         check_find(c, false, "users",
                    kb_arena_printf(&t->scratch,
                                    "%zu SCRAM user%s of the source must be created again, because "
                                    "passwords cannot be read. Use: kvorum user set",
-                                   missing, missing == 1 ? "" : "s"),
+                                   missing.count, missing.count == 1 ? "" : "s"),
                    NULL);
 }
 
@@ -223,7 +207,7 @@ static void take_acl(struct mirror_check *c, const struct kw_acl *acl, struct sy
         return;
     if (problem == NULL)
         *NODE_PUSH(&c->task.scratch, list->items, list->count) = *acl;
-    else if (c->request->acls)
+    else if (check_copies_acls(c))
         check_find(c, acl->permission != KW_ACL_ALLOW, "acls",
                    kb_arena_printf(&c->task.scratch,
                                    "Kvorum does not accept an ACL of the source: %s", problem),
@@ -235,7 +219,7 @@ static void find_wide_acls(struct mirror_check *c, struct sync_acls *list)
     struct node_task *t = &c->task;
     const struct meta_mirror *m = meta_mirror_find(t->node->image, c->request->name);
     bool narrows = !c->request->wide_acls;
-    if (!c->request->acls || !sync_is_partial(&c->survey, t->node->image, m))
+    if (!check_copies_acls(c) || !sync_is_partial(&c->survey, t->node->image, m))
         return;
     for (size_t i = 0; i < list->count; i++) {
         if (sync_acl_is_wide(&c->survey, &list->items[i]))
@@ -250,12 +234,47 @@ static void find_wide_acls(struct mirror_check *c, struct sync_acls *list)
         check_find(c, true, "acls", SYNC_TOO_MANY_ACLS, NULL);
 }
 
+/* Monitoring, the nodes and a reversal need their rights on any standby. */
+static bool is_for_applications(const struct mirror_check *c, const struct kw_acl *acl)
+{
+    const char *own = mirror_source_user(c->survey.client.source);
+    return acl->operation != KW_ACL_DESCRIBE && acl->operation != KW_ACL_DESCRIBE_CONFIGS &&
+           acl->operation != KW_ACL_CLUSTER_ACTION &&
+           (own == NULL || !kw_str_is(sync_acl_user(acl), own));
+}
+
+/* Whether this cluster enforces ACLs, and has neither topics nor rules for applications that the
+ * source lacks. The source's ACLs can then give nobody more than they do there. */
+static bool replaces_source(const struct mirror_check *c, const struct kw_describe_acls_response *r)
+{
+    static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
+    const struct node *n = c->task.node;
+    struct meta_acl_scan scan = meta_acl_scan(n->image, &any);
+    ptrdiff_t only_here = 0;
+    if (n->config.acl_mode == NODE_ACL_UNRESTRICTED || sync_is_partial(&c->survey, n->image, NULL))
+        return false;
+    for (const struct kw_acl *acl = NULL; (acl = meta_acl_next(&scan)) != NULL;)
+        only_here += is_for_applications(c, acl);
+    for (int32_t i = 0; i < r->resources_count; i++) {
+        for (int32_t k = 0; k < r->resources[i].acls_count; k++) {
+            const struct kw_acl acl = sync_acl_at(&r->resources[i], k);
+            if (meta_acl_problem(&acl) != NULL || !is_for_applications(c, &acl))
+                continue;
+            scan = meta_acl_scan(n->image, &acl);
+            only_here -= meta_acl_next(&scan) != NULL;
+        }
+    }
+    return only_here == 0;
+}
+
 static void on_acls(struct node_task *t, void *arg, struct mirror_response *response)
 {
     struct mirror_check *c = arg;
     const struct kw_describe_acls_response *r = response->message;
     int16_t error = r != NULL ? r->error_code : (int16_t)KW_NONE;
-    if (error == KW_SECURITY_DISABLED && c->request->acls)
+    if (c->request->acls_by_default && r != NULL && error != KW_SECURITY_DISABLED)
+        KC_SET(&c->result, copies_acls, replaces_source(c, r));
+    if (error == KW_SECURITY_DISABLED && check_copies_acls(c))
         check_find(c, false, "acls", "the source has no authorizer, so it has no ACLs to copy",
                    NULL);
     if (error == KW_SECURITY_DISABLED || !check_was_told(c, "ACLs", response, error) || r == NULL)
@@ -270,7 +289,7 @@ static void on_acls(struct node_task *t, void *arg, struct mirror_response *resp
     }
     find_wide_acls(c, &list);
     c->result.acls = (uint32_t)list.count;
-    if (c->result.acls > 0 && !c->request->acls)
+    if (c->result.acls > 0 && !check_copies_acls(c))
         check_find(c, false, "acls", "the source has ACLs, which only --acls copies", NULL);
     if (c->result.acls > 0 && t->node->config.acl_mode == NODE_ACL_UNRESTRICTED)
         check_find(c, false, "acls",
@@ -319,9 +338,6 @@ static void after_listing(struct node_task *t)
     sync_classify(s, t->node->image, m);
     for (size_t i = 0; i < s->topics_count; i++)
         select_topic(c, &s->topics[i]);
-    struct kw_describe_user_scram_credentials_request *users =
-        kb_arena_new(&t->scratch, struct kw_describe_user_scram_credentials_request);
-    users->users_count = 0; /* means all, as null does; Kafka never responds if it refuses null */
     sync_read_offsets(t, s, SYNC_START);
     sync_read_offsets(t, s, SYNC_END);
     s->time_ms = c->request->start_ms < 0 ? node_wall_ms(t->node) : c->request->start_ms;
@@ -329,10 +345,7 @@ static void after_listing(struct node_task *t)
         sync_read_offsets(t, s, SYNC_AT_TIME);
     sync_list_groups(t, s);
     sync_read_sizes(t, s, on_log_dirs, c);
-    sync_ask_source(
-        t, &c->survey.client,
-        (struct sync_request){SYNC_ANY_BROKER, KW_API_DESCRIBE_USER_SCRAM_CREDENTIALS, 0, 0, users},
-        on_users, c);
+    sync_read_users(t, &s->client, on_users, c);
     check_quotas(c);
     node_task_then(t, read_acls);
 }

@@ -40,6 +40,11 @@ struct mirror_check {
     Kvorum__MirrorCheckResponse result;
 };
 
+static inline bool check_copies_acls(const struct mirror_check *c)
+{
+    return c->request->acls || c->result.copies_acls;
+}
+
 /* Returns whether the source has told it. error is that of its response, if there is one. */
 bool check_was_told(struct mirror_check *c, const char *what, const struct mirror_response *r,
                     int16_t error);

@@ -231,9 +231,13 @@ static void conclude_space(struct mirror_check *c)
 
 static void conclude_access(struct mirror_check *c)
 {
-    if (c->cluster_denied && c->request->acls)
+    if (c->cluster_denied && check_copies_acls(c))
         check_find(c, true, "permission",
-                   "the source's ACLs cannot be read. Grant Describe on the cluster there", NULL);
+                   c->request->acls
+                       ? "the source's ACLs cannot be read. Grant Describe on the cluster there"
+                       : "the source's ACLs cannot be read. Grant Describe on the cluster there, "
+                         "or add --no-acls",
+                   NULL);
     if (c->cluster_denied)
         check_find(c, false, "permission",
                    "without Describe on the source's cluster, sizes, users and ACLs cannot be "

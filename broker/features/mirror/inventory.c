@@ -46,6 +46,8 @@ struct mirror_inventory {
     struct sync_topic **copies;   /* the topics whose configs are still to be compared */
     size_t copies_count;
     bool awaits_configs; /* the next poll may bring those of this step */
+    struct sync_users missing_users;
+    bool awaits_acls; /* the next poll may bring them */
     struct compared_group *groups;
     /* The number of the source's groups, which come first in survey.groups, sorted by id. The
      * dropped groups follow. */
@@ -71,6 +73,7 @@ void node_mirror_inventory_cancel(struct mirror_inventory *v)
     (void)kb_regex_free(v->narrowed);
     (void)kb_regex_free(v->handed_over);
     sync_promoted_release(&v->result.promoted);
+    sync_access_clear(&v->result.access);
     sync_notes_release(&v->result.affected_groups);
     sync_notes_release(&v->result.selected_groups);
     sync_notes_release(&v->result.topics);
@@ -461,14 +464,68 @@ static void after_groups_listed(struct node_task *t)
     node_task_then(t, compare_groups);
 }
 
+/* ---- ACLs and users ---- */
+
+static void on_users(struct node_task *t, void *arg, struct mirror_response *response)
+{
+    struct mirror_inventory *v = arg;
+    const struct kw_describe_user_scram_credentials_response *r =
+        response->result != MIRROR_UNSUPPORTED ? sync_message(t, response) : NULL;
+    /* A denial also hides the ACLs, and is reported with those. */
+    if (r != NULL && r->error_code != KW_NONE && r->error_code != KW_CLUSTER_AUTHORIZATION_FAILED)
+        node_task_error(t, "the source's users cannot be read: %s",
+                        kw_error_name((enum kw_error)r->error_code));
+    else if (r != NULL)
+        v->missing_users = sync_missing_users(t, r);
+}
+
+static void on_acls(struct node_task *t, void *arg, struct mirror_response *response)
+{
+    struct mirror_inventory *v = arg;
+    struct mirror_access_report *report = &v->result.access;
+    const struct kw_describe_acls_response *r = sync_message(t, response);
+    const struct meta_mirror *m = mirror_of(v);
+    if (r == NULL || m == NULL)
+        return;
+    const struct sync_acls wanted = sync_compare_acls(t, &v->survey, m, r, report);
+    v->awaits_acls = report->differences.total > 0 && !report->switched &&
+                     node_now(t->node) < v->deadline_ms;
+    sync_note_users(t, &v->survey, m, v->missing_users, wanted, v->narrowed, report);
+}
+
+static void compare_access(struct node_task *t);
+
+static void after_access(struct node_task *t)
+{
+    if (t->error == NULL && inventory_of(t)->awaits_acls)
+        node_task_after(t, ROUND_PAUSE_MS, compare_access);
+    else
+        after_groups_listed(t);
+}
+
+/* Runs before this cluster's own groups join the survey, because ACLs are narrowed to its groups.
+ */
+static void compare_access(struct node_task *t)
+{
+    struct mirror_inventory *v = inventory_of(t);
+    const struct meta_mirror *m = mirror_of(v);
+    kb_arena_reset(&t->scratch);
+    if (m != NULL && m->acls && (!v->is_plan || meta_mirror_has_switched(t->node->image, m)))
+        sync_read_acls(t, &v->survey.client, on_acls, v);
+    node_task_then(t, after_access);
+}
+
 static void list_groups(struct node_task *t)
 {
     struct mirror_inventory *v = inventory_of(t);
+    const struct meta_mirror *m = mirror_of(v);
     if (!v->is_plan)
         sync_read_offsets(t, &v->survey, SYNC_START);
     sync_read_offsets(t, &v->survey, SYNC_END);
     sync_list_groups(t, &v->survey);
-    node_task_then(t, after_groups_listed);
+    if (m != NULL && m->acls)
+        sync_read_users(t, &v->survey.client, on_users, v);
+    node_task_then(t, compare_access);
 }
 
 /* ---- configs ---- */

@@ -18,6 +18,7 @@ struct mirror_inventory_result {
     bool may_lack_dropped;              /* a coordinator here has not reported all of its groups */
     uint32_t compared_groups;
     struct mirror_promoted_report promoted;
+    struct mirror_access_report access;
     /* The source's topics. The selected ones were compared, and have their start and end
      * offsets. */
     const struct sync_survey *survey;

@@ -126,6 +126,8 @@ struct mirror_source_topic {
 
 /* NULL before the first connection. Only letters, digits and "-_.". */
 const char *mirror_source_cluster_id(const struct mirror_source *s);
+/* The user name of the mirror's login; NULL without a password, or before the first call. */
+const char *mirror_source_user(const struct mirror_source *s);
 const struct mirror_source_broker *mirror_source_brokers(const struct mirror_source *s,
                                                          size_t *ret_count);
 /* NULL if no response has named it since the last one about all topics. */

@@ -177,6 +177,11 @@ const char *mirror_source_cluster_id(const struct mirror_source *s)
     return s->cluster_id;
 }
 
+const char *mirror_source_user(const struct mirror_source *s)
+{
+    return s->settings != NULL ? kcl_settings_user(&s->settings->client) : NULL;
+}
+
 const struct mirror_source_broker *mirror_source_brokers(const struct mirror_source *s,
                                                          size_t *ret_count)
 {

@@ -63,6 +63,7 @@ static void report_release(struct mirror_sync_report *r)
     sync_notes_release(&r->waiting);
     sync_notes_release(&r->waiting_groups);
     sync_promoted_release(&r->promoted);
+    sync_access_clear(&r->access);
     sync_map_release(&r->sizes);
     r->error = kb_free(r->error);
     r->address_error = kb_free(r->address_error);
@@ -320,6 +321,8 @@ static void poller_restart(struct sync_poller *poller, const struct meta_mirror 
     sync_notes_release(&poller->report.waiting_groups);
     if (m->phase == META_MIRROR_ENDED) /* no later poll would keep the report current */
         sync_promoted_release(&poller->report.promoted);
+    if (m->phase == META_MIRROR_ENDED)
+        sync_access_clear(&poller->report.access);
     poller->report.needs_force = false;
     if (m->paused && is_promoting(poller->task.node->image, m))
         sync_note(&poller->report.waiting, kw_str_null(), "the mirror is paused", false);

@@ -30,6 +30,13 @@ struct mirror_promoted_report {
     struct mirror_notes retired;
 };
 
+/* How access here differs from the source: MirrorAccessStatus. */
+struct mirror_access_report {
+    struct mirror_notes differences;
+    uint32_t revoked_count;
+    bool switched;
+};
+
 struct mirror_sync_report {
     uint64_t reached_ms; /* monotonic, of the last poll that reached the source; 0 = none did */
     char *error;         /* of the last poll, or NULL */
@@ -46,6 +53,7 @@ struct mirror_sync_report {
     /* Groups whose handover waits; with used_here, for an operator. */
     struct mirror_notes waiting_groups;
     struct mirror_promoted_report promoted;
+    struct mirror_access_report access;
     struct kb_map sizes; /* the sizes of the source's partitions, for mirror_source_bytes */
 };
 /* NULL unless this broker polls for the mirror. Valid until the next event. */

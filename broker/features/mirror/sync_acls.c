@@ -1,14 +1,20 @@
-/* Makes the source's ACLs here, and removes those of the mirror that the source no longer has. */
+/* Makes the source's ACLs here, and removes those of the mirror that the source no longer has.
+ * After a switch, either cluster may own an ACL, so the differences are only reported. */
+#include <ctype.h>
 #include <stdlib.h>
 
-#include "broker/features/mirror/acl_scope.h"
 #include "broker/features/mirror/sync_private.h"
 #include "coordinator/metadata/access/acl.h"
 
 enum { UPDATE_BYTES = NODE_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
 
 struct plan {
+    struct node_task *task;
+    const struct sync_survey *survey;
+    const struct meta_mirror *mirror;
+    /* The changes go into the poll's update or into the report. The other is NULL. */
     struct sync_poll *poll;
+    struct mirror_access_report *report;
     struct sync_acls source; /* sorted */
     struct sync_acls kept;   /* sorted; what these cover is not removed */
     size_t size_bytes;
@@ -36,8 +42,6 @@ struct kw_acl sync_acl_at(const struct kw_describe_acls_response_resource *resou
                            .host = from->host};
 }
 
-/* The ACLs of a topic that is being promoted stay as they are: at the source, its producers are
- * about to lose their permission. */
 bool sync_wants_acl(const struct sync_survey *s, const struct kw_acl *acl)
 {
     if (acl->pattern != KW_ACL_LITERAL || kw_str_is(acl->name, "*"))
@@ -49,31 +53,53 @@ bool sync_wants_acl(const struct sync_survey *s, const struct kw_acl *acl)
     const struct sync_topic *topic = sync_find_topic(s, acl->name);
     if (topic == NULL)
         return sync_selects_topic(s, acl->name);
-    return topic->role == SYNC_TOPIC_NEW || (topic->role == SYNC_TOPIC_COPIED && !topic->promoting);
+    return topic->role == SYNC_TOPIC_NEW || topic->role == SYNC_TOPIC_COPIED;
 }
 
 /* Also for a topic that the source no longer lists. */
-static bool follows(const struct sync_poll *p, const struct kw_acl *acl)
+static bool follows(const struct plan *plan, const struct kw_acl *acl)
 {
     const struct meta_topic *here = acl->resource == KW_ACL_TOPIC && acl->pattern == KW_ACL_LITERAL
-                                        ? meta_find_topic(p->task.node->image, acl->name)
+                                        ? meta_find_topic(plan->task->node->image, acl->name)
                                         : NULL;
-    if (here != NULL &&
-        (here->mirrored == NULL || here->mirrored->mirror_id != p->poller->mirror_id ||
-         here->mirrored->state != META_MIRRORED_COPYING))
-        return false;
-    return sync_wants_acl(&p->survey, acl);
+    if (here == NULL)
+        return sync_wants_acl(plan->survey, acl);
+    return here->mirrored != NULL && here->mirrored->mirror_id == plan->mirror->id &&
+           sync_selects_topic(plan->survey, acl->name);
+}
+
+static void add_problem(struct plan *plan, const char *text)
+{
+    if (plan->report != NULL)
+        sync_note(&plan->report->differences, kw_str_null(), text, false);
+    else
+        node_task_error(plan->task, "%s", text);
+}
+
+static void report_change(struct plan *plan, const struct kw_acl *acl, bool remove)
+{
+    char *words = sync_acl_text(&plan->task->scratch, acl);
+    words[0] = (char)tolower((unsigned char)words[0]); /* as in "kvorum acl deny" */
+    sync_note(&plan->report->differences, kw_str_of(words),
+              remove ? "the source has removed this ACL" : "only the source has this ACL", false);
+    plan->report->revoked_count += remove == (acl->permission == KW_ACL_ALLOW) &&
+                                   sync_acl_covers_copy(plan->task->node->image, plan->mirror, acl,
+                                                        NULL);
 }
 
 static char *text_of(struct plan *plan, struct kw_str s)
 {
     plan->size_bytes += (size_t)s.size;
-    return kb_arena_strndup(&plan->poll->task.scratch, s.data, (size_t)s.size);
+    return kb_arena_strndup(&plan->task->scratch, s.data, (size_t)s.size);
 }
 
 static void add_change(struct plan *plan, const struct kw_acl *acl, bool remove)
 {
     struct sync_poll *p = plan->poll;
+    if (p == NULL) {
+        report_change(plan, acl, remove);
+        return;
+    }
     p->more_acls = plan->size_bytes > UPDATE_BYTES;
     if (p->more_acls)
         return;
@@ -97,7 +123,7 @@ static void plan_additions(struct plan *plan, enum kw_acl_permission permission)
         const struct kw_acl *acl = &plan->source.items[i];
         if (acl->permission != (int8_t)permission)
             continue;
-        struct meta_acl_scan scan = meta_acl_scan(plan->poll->task.node->image, acl);
+        struct meta_acl_scan scan = meta_acl_scan(plan->task->node->image, acl);
         if (meta_acl_next(&scan) == NULL)
             add_change(plan, acl, false);
     }
@@ -123,10 +149,10 @@ static bool covers(const struct sync_acls *list, struct kw_acl acl)
 
 static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
 {
-    const struct meta_mirror *m = sync_mirror(plan->poll);
+    const struct meta_mirror *m = plan->mirror;
     for (size_t i = 0; i < meta_mirror_acls_count(m); i++) {
         const struct kw_acl *acl = meta_mirror_acl_at(m, i);
-        if (acl->permission == (int8_t)permission && follows(plan->poll, acl) &&
+        if (acl->permission == (int8_t)permission && follows(plan, acl) &&
             !contains(&plan->source, acl) && !contains(&plan->kept, acl) &&
             (acl->resource == KW_ACL_TOPIC || !covers(&plan->kept, *acl)))
             add_change(plan, acl, true);
@@ -136,24 +162,25 @@ static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
 /* False: leaving out an invalid entry would give more access than the source does. */
 static bool collect(struct plan *plan, const struct kw_describe_acls_response *r)
 {
-    struct node_task *t = &plan->poll->task;
+    struct node_task *t = plan->task;
     for (int32_t i = 0; i < r->resources_count; i++) {
         const struct kw_describe_acls_response_resource *from = &r->resources[i];
         for (int32_t k = 0; k < from->acls_count; k++) {
             const struct kw_acl acl = sync_acl_at(from, k);
             const char *problem = meta_acl_problem(&acl);
-            if (!follows(plan->poll, &acl))
+            if (!follows(plan, &acl))
                 continue;
             if (problem == NULL) {
                 *NODE_PUSH(&t->scratch, plan->source.items, plan->source.count) = acl;
                 continue;
             }
             bool denies = acl.permission != KW_ACL_ALLOW;
-            node_task_error(t, "%s, because Kvorum does not accept it: %s",
-                            denies
-                                ? "no ACLs are copied until a DENY entry of the source is removed"
-                                : "an ACL of the source is left out",
-                            problem);
+            add_problem(
+                plan, kb_arena_printf(
+                          &t->scratch, "%s, because Kvorum does not accept it: %s",
+                          denies ? "no ACLs are copied until a DENY entry of the source is removed"
+                                 : "an ACL of the source is left out",
+                          problem));
             if (denies)
                 return false;
         }
@@ -164,33 +191,61 @@ static bool collect(struct plan *plan, const struct kw_describe_acls_response *r
     return true;
 }
 
-static bool has_switched(const struct meta_image *image, const struct meta_mirror *m)
-{
-    for (size_t i = 0; i < meta_image_topics_count(image); i++) {
-        const struct meta_mirrored *copy = meta_image_topic_at(image, i)->mirrored;
-        if (copy != NULL && copy->mirror_id == m->id && copy->state != META_MIRRORED_COPYING)
-            return true;
-    }
-    const struct meta_mirror_group *groups = NULL;
-    return meta_mirror_groups(m, &groups) > 0;
-}
-
-/* False: it cannot be done in this poll. */
+/* False: it cannot be done now. */
 static bool narrow(struct plan *plan)
 {
-    struct sync_poll *p = plan->poll;
-    const struct meta_mirror *m = sync_mirror(p);
-    if (!m->narrow_acls || !sync_is_partial(&p->survey, p->task.node->image, m))
+    const struct meta_image *image = plan->task->node->image;
+    const struct meta_mirror *m = plan->mirror;
+    if (!m->narrow_acls || !sync_is_partial(plan->survey, image, m))
         return true;
-    if (p->survey.groups_problem != NULL)
+    if (plan->survey->groups_problem != NULL) {
+        if (plan->report != NULL)
+            add_problem(plan, "ACLs are not compared, because the source's groups are not known");
         return false;
-    /* An application that has moved here needs its rights after its group has left the source. */
-    if (has_switched(p->task.node->image, m))
+    }
+    /* The group of an application that has moved here leaves the source, but its ACL stays. */
+    if (meta_mirror_has_switched(image, m))
         plan->kept = plan->source;
-    if (sync_narrow_acls(&p->task, &p->survey, m, &plan->source))
+    if (sync_narrow_acls(plan->task, plan->survey, m, &plan->source))
         return true;
-    node_task_error(&p->task, SYNC_TOO_MANY_ACLS);
+    add_problem(plan, SYNC_TOO_MANY_ACLS);
     return false;
+}
+
+static void compare(struct plan *plan, const struct kw_describe_acls_response *r)
+{
+    if (r->error_code == KW_CLUSTER_AUTHORIZATION_FAILED)
+        add_problem(plan, "the source's ACLs cannot be read. Grant Describe on the cluster there");
+    else if (r->error_code != KW_NONE && r->error_code != KW_SECURITY_DISABLED)
+        add_problem(plan,
+                    kb_arena_printf(&plan->task->scratch, "the source's ACLs cannot be read: %s",
+                                    kw_error_name((enum kw_error)r->error_code)));
+    if (r->error_code != KW_NONE || !collect(plan, r) || !narrow(plan))
+        return;
+    /* If they take several polls, this order gives nobody an access in between that neither the
+     * old ACLs nor the new ones give. */
+    plan_additions(plan, KW_ACL_DENY);
+    plan_removals(plan, KW_ACL_ALLOW);
+    plan_additions(plan, KW_ACL_ALLOW);
+    plan_removals(plan, KW_ACL_DENY);
+}
+
+void sync_access_clear(struct mirror_access_report *r)
+{
+    sync_notes_release(&r->differences);
+    *r = (struct mirror_access_report){0};
+}
+
+struct sync_acls sync_compare_acls(struct node_task *t, const struct sync_survey *s,
+                                   const struct meta_mirror *m,
+                                   const struct kw_describe_acls_response *r,
+                                   struct mirror_access_report *ret)
+{
+    struct plan plan = {.task = t, .survey = s, .mirror = m, .report = ret};
+    sync_access_clear(ret);
+    ret->switched = meta_mirror_has_switched(t->node->image, m);
+    compare(&plan, r);
+    return plan.source;
 }
 
 static void on_acls_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
@@ -205,23 +260,19 @@ static void on_acls_updated(void *arg, const Kvorum__MirrorUpdateResult *result)
 
 static void on_acls(struct node_task *t, void *arg, struct mirror_response *response)
 {
-    struct plan plan = {.poll = arg};
+    struct sync_poll *p = arg;
+    struct plan plan = {.task = t, .survey = &p->survey, .mirror = sync_mirror(p), .poll = p};
     const struct kw_describe_acls_response *r = sync_message(t, response);
-    if (r != NULL && r->error_code == KW_CLUSTER_AUTHORIZATION_FAILED)
-        node_task_error(t, "the source's ACLs cannot be read. Grant Describe on the cluster there");
-    else if (r != NULL && r->error_code != KW_NONE && r->error_code != KW_SECURITY_DISABLED)
-        node_task_error(t, "the source's ACLs cannot be read: %s",
-                        kw_error_name((enum kw_error)r->error_code));
-    if (r == NULL || r->error_code != KW_NONE || !collect(&plan, r) || !narrow(&plan))
+    if (r == NULL)
         return;
-    /* If they take several polls, this order gives nobody an access in between that neither the
-     * old ACLs nor the new ones give. */
-    plan_additions(&plan, KW_ACL_DENY);
-    plan_removals(&plan, KW_ACL_ALLOW);
-    plan_additions(&plan, KW_ACL_ALLOW);
-    plan_removals(&plan, KW_ACL_DENY);
-    if (plan.poll->update.n_acls > 0)
-        sync_send_update(plan.poll, on_acls_updated);
+    if (meta_mirror_has_switched(t->node->image, plan.mirror)) {
+        (void)sync_compare_acls(t, &p->survey, plan.mirror, r, &p->poller->report.access);
+        return;
+    }
+    sync_access_clear(&p->poller->report.access);
+    compare(&plan, r);
+    if (p->update.n_acls > 0)
+        sync_send_update(p, on_acls_updated);
 }
 
 static void read_acls(struct node_task *t)

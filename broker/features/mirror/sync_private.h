@@ -1,6 +1,7 @@
 #ifndef FEATURES_MIRROR_SYNC_PRIVATE_H
 #define FEATURES_MIRROR_SYNC_PRIVATE_H
 
+#include "broker/features/mirror/acl_scope.h"
 #include "broker/features/mirror/update.h"
 #include "broker/features/mirror/sync.h"
 #include "broker/features/mirror/sync_survey.h"
@@ -119,6 +120,32 @@ void sync_read_acls(struct node_task *t, const struct sync_client *client, sync_
 struct kw_acl sync_acl_at(const struct kw_describe_acls_response_resource *resource, int32_t index);
 /* Whether the mirror follows this entry of the source. */
 bool sync_wants_acl(const struct sync_survey *s, const struct kw_acl *acl);
+/* Fills *ret, which it clears first, with the ACLs that differ from this response to
+ * sync_read_acls. Returns those that the mirror wants here, which borrow from the response and from
+ * t->scratch. The survey is as for sync_narrow_acls. */
+struct sync_acls sync_compare_acls(struct node_task *t, const struct sync_survey *s,
+                                   const struct meta_mirror *m,
+                                   const struct kw_describe_acls_response *r,
+                                   struct mirror_access_report *ret);
+void sync_access_clear(struct mirror_access_report *r);
+
+/* ---- sync_users.c ---- */
+
+/* Ask for all SCRAM users. */
+void sync_read_users(struct node_task *t, const struct sync_client *client, sync_source_fn *fn,
+                     void *arg);
+/* The source's users that lack a credential here, sorted and in the task's arena. */
+struct sync_users {
+    struct kw_str *names;
+    size_t count;
+};
+struct sync_users sync_missing_users(struct node_task *t,
+                                     const struct kw_describe_user_scram_credentials_response *r);
+/* Adds to *ret those of the users to which one of the ACLs grants something, except the mirror's
+ * own. With `narrowed`, only grants on the copies that it matches count. */
+void sync_note_users(struct node_task *t, const struct sync_survey *s, const struct meta_mirror *m,
+                     struct sync_users users, struct sync_acls acls,
+                     const struct kb_regex *narrowed, struct mirror_access_report *ret);
 
 /* ---- sync_groups.c and sync_share.c ---- */
 

@@ -224,3 +224,14 @@ bool meta_mirror_needs_seal(const struct meta_partition *p)
     const struct meta_mirrored_partition *state = meta_mirrored_partition(p);
     return state != NULL && !meta_topic_is_copying(p->topic) && !state->sealed;
 }
+
+bool meta_mirror_has_switched(const struct meta_image *image, const struct meta_mirror *m)
+{
+    const struct meta_mirror_group *groups = NULL;
+    for (size_t i = 0; i < meta_image_topics_count(image); i++) {
+        const struct meta_mirrored *copy = meta_image_topic_at(image, i)->mirrored;
+        if (copy != NULL && copy->mirror_id == m->id && copy->state != META_MIRRORED_COPYING)
+            return true;
+    }
+    return m->phase != META_MIRROR_OPEN || meta_mirror_groups(m, &groups) > 0;
+}

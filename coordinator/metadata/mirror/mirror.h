@@ -96,6 +96,10 @@ size_t meta_mirror_groups(const struct meta_mirror *m, const struct meta_mirror_
 const struct meta_mirror_group *meta_mirror_group_find(const struct meta_mirror *m,
                                                        struct kw_str id);
 
+/* Whether applications may have moved here: a promotion, failover or handover has begun, and was
+ * not undone. The mirror then changes no ACL (rule 14.11). Walks all topics. */
+bool meta_mirror_has_switched(const struct meta_image *image, const struct meta_mirror *m);
+
 /* The ACL entries that the mirror has made and that still exist. */
 size_t meta_mirror_acls_count(const struct meta_mirror *m);
 const struct kw_acl *meta_mirror_acl_at(const struct meta_mirror *m, size_t i);

@@ -180,33 +180,6 @@ static void update_partitions(struct meta_mirror_command *k, int32_t broker_id,
 
 /* ---- ACLs ---- */
 
-static bool has_left(const struct meta_mirror *m, const struct meta_topic *t)
-{
-    return meta_mirror_owns(m, t) && t->mirrored->state != META_MIRRORED_COPYING;
-}
-
-/* The operator stops the source's producers by revoking their permissions there. They need those
- * permissions here, so the source no longer decides about a topic once its promotion has begun. */
-static bool is_frozen(const struct meta_mirror_command *k, const struct kw_acl *acl)
-{
-    const struct meta_image *image = k->c->image;
-    if (k->mirror->phase != META_MIRROR_OPEN)
-        return true;
-    if (acl->resource != KW_ACL_TOPIC)
-        return false;
-    bool any = acl->pattern == KW_ACL_LITERAL && kw_str_is(acl->name, "*");
-    if (acl->pattern == KW_ACL_LITERAL && !any)
-        return has_left(k->mirror, meta_image_topic(image, acl->name.data));
-    const char *prefix = any ? "" : acl->name.data;
-    size_t size = strlen(prefix);
-    for (size_t i = meta_image_topic_lower_bound(image, prefix);
-         i < image->topics_count && strncmp(image->topics[i]->name, prefix, size) == 0; i++) {
-        if (has_left(k->mirror, image->topics[i]))
-            return true;
-    }
-    return false;
-}
-
 static struct meta_verdict update_acl(struct meta_mirror_command *k,
                                       const Kvorum__MirrorAclUpdate *u)
 {
@@ -223,8 +196,6 @@ static struct meta_verdict update_acl(struct meta_mirror_command *k,
         problem = "A number of the ACL is out of range.";
     if (problem != NULL)
         return meta_refuse(k->arena, KW_INVALID_REQUEST, "%s", problem);
-    if (is_frozen(k, &acl))
-        return meta_fine();
     if (before >= META_ACL_CHANGES_MAX ||
         meta_records_bytes(&k->result->records) >= META_PLAN_BYTES_MAX / 2)
         return meta_mirror_later();
@@ -305,6 +276,8 @@ static struct meta_verdict check_poller(struct meta_mirror_command *k, int32_t b
         return meta_refuse(k->arena, KW_INVALID_UPDATE_VERSION, "The mirror has been changed.");
     if (update->n_acls > 0 && !k->mirror->acls)
         return meta_refuse(k->arena, KW_POLICY_VIOLATION, "The mirror does not copy ACLs.");
+    if (update->n_acls > 0 && meta_mirror_has_switched(k->c->image, k->mirror))
+        return meta_refuse(k->arena, KW_POLICY_VIOLATION, "The switch has begun.");
     return meta_fine();
 }
 

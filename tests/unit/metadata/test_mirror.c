@@ -573,7 +573,7 @@ END_TEST
 
 /* ---- ACLs ---- */
 
-static void sync_acl(const char *name, int8_t pattern, bool remove)
+static int try_acl(const char *name, int8_t pattern, bool remove)
 {
     Kvorum__MirrorAclUpdate item = {.resource_type = KW_ACL_TOPIC,
                                     .resource_name = kc_str(name),
@@ -584,7 +584,12 @@ static void sync_acl(const char *name, int8_t pattern, bool remove)
                                     .permission_type = KW_ACL_ALLOW,
                                     .remove = remove};
     Kvorum__MirrorAclUpdate *items = &item;
-    ck_assert_int_eq(update(1, (Kvorum__MirrorUpdate){.acls = &items, .n_acls = 1}), KW_NONE);
+    return update(1, (Kvorum__MirrorUpdate){.acls = &items, .n_acls = 1});
+}
+
+static void sync_acl(const char *name, int8_t pattern, bool remove)
+{
+    ck_assert_int_eq(try_acl(name, pattern, remove), KW_NONE);
 }
 
 static void create_acl(const char *name)
@@ -629,20 +634,19 @@ START_TEST(acls__are_removed_only_if_they_are_the_mirrors)
 END_TEST
 
 /* The operator revokes Write at the source to stop the producers. */
-START_TEST(acls__of_a_topic_freeze_with_its_promotion)
+START_TEST(acls__freeze_until_a_switch_is_undone)
 {
     begin();
-    for (int remove = 0; remove < 2; remove++) {
-        sync_acl("a", KW_ACL_LITERAL, remove);
-        sync_acl("a", KW_ACL_PREFIXED, remove);
-        sync_acl("*", KW_ACL_LITERAL, remove);
-        sync_acl("b", KW_ACL_PREFIXED, remove);
-        ck_assert_uint_eq(acls_count(), remove ? 3 : 4);
-        ck_assert_int_eq(stop(ACTION(PROMOTE), "a"), KW_NONE);
-    }
-    ck_assert_int_eq(stop(ACTION(PROMOTE), NULL), KW_NONE);
     sync_acl("b", KW_ACL_PREFIXED, false);
-    ck_assert_uint_eq(acls_count(), 3);
+    for (int whole = 0; whole < 2; whole++) {
+        ck_assert_int_eq(stop(ACTION(PROMOTE), whole ? NULL : "a"), KW_NONE);
+        ck_assert_int_eq(try_acl("b", KW_ACL_PREFIXED, true), KW_POLICY_VIOLATION);
+        ck_assert_int_eq(try_acl("c", KW_ACL_LITERAL, false), KW_POLICY_VIOLATION);
+        ck_assert_uint_eq(acls_count(), 1);
+        ck_assert_int_eq(act(ACTION(RESUME)), KW_NONE);
+    }
+    sync_acl("b", KW_ACL_PREFIXED, true);
+    ck_assert_uint_eq(acls_count(), 0);
     (void)toy_free(t);
 }
 END_TEST
@@ -758,6 +762,5 @@ UNIT_MAIN("metadata_mirror", create__needs_valid_settings_and_is_repeatable,
           failover__makes_a_topic_writable_with_its_last_seal,
           repeat__does_not_undo_a_later_command, deleted_copy__returns_only_by_recopy,
           restored_copy__is_sealed_and_leaves_its_mirror, quorum_recovery__stops_all_copying,
-          acls__are_removed_only_if_they_are_the_mirrors,
-          acls__of_a_topic_freeze_with_its_promotion,
+          acls__are_removed_only_if_they_are_the_mirrors, acls__freeze_until_a_switch_is_undone,
           replay__refuses_a_writable_topic_without_seals_and_a_way_back)

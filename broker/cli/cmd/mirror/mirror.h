@@ -123,6 +123,10 @@ void cli_mirror_add_promoted_json(const Kvorum__MirrorPromotedStatus *s, json_t 
 /* Prints the topics that have received new data on the source since their promotion, with the
  * remedy. */
 void cli_mirror_print_late(struct cli_mirror_run *run, const Kvorum__MirrorPromotedStatus *s);
+/* These two report the ACLs and users that differ from the source. s may be NULL. The first adds
+ * "access_differences" to the object. */
+void cli_mirror_add_access_json(const Kvorum__MirrorAccessStatus *s, json_t *o);
+void cli_mirror_print_access(const struct cli_mirror_run *run, const Kvorum__MirrorAccessStatus *s);
 /* To stderr. */
 void cli_mirror_warn_of_switch(struct cli_mirror_run *run);
 

@@ -23,6 +23,8 @@ int cli_mirror_check(struct cli_mirror_run *run, const Kvorum__MirrorSettings *s
     asked.start_ms = s->start_ms;
     asked.has_start_ms = s->start_ms != 0;
     asked.has_acls = asked.acls = s->acls;
+    KC_SET(&asked, acls_by_default,
+           run->mirror == NULL && s->reverses_ms == 0 && !s->acls && !run->args->mirror.no_acls);
     asked.has_wide_acls = asked.wide_acls = s->wide_acls;
     request.action_case = KVORUM__MIRROR_SOURCE_REQUEST__ACTION_CHECK;
     request.check = &asked;
@@ -46,7 +48,7 @@ static json_t *topic_json(const Kvorum__MirrorCheckResponse__Topic *t)
 }
 
 static void print_json(const struct cli_mirror_run *run, const Kvorum__MirrorCheckResponse *found,
-                       const char *status)
+                       bool copies_acls, const char *status)
 {
     json_t *topics = json_array();
     json_t *users = json_array();
@@ -62,15 +64,15 @@ static void print_json(const struct cli_mirror_run *run, const Kvorum__MirrorChe
     }
     cli_json_print(
         run->args,
-        json_pack("{s:o, s:s, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "mirror",
-                  cli_text_json(run->name), "status", status, "source_cluster_id",
+        json_pack("{s:o, s:s, s:o, s:o, s:I, s:o, s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:b}",
+                  "mirror", cli_text_json(run->name), "status", status, "source_cluster_id",
                   cli_text_json(found->cluster_id), "source_version", cli_text_json(found->version),
                   "source_brokers", (json_int_t)found->brokers, "topics", topics, "hidden_topics",
                   (json_int_t)found->hidden_topics, "groups", (json_int_t)found->groups, "acls",
                   (json_int_t)found->acls, "needed_bytes",
                   cli_number_json(found->has_needed_bytes, found->needed_bytes), "free_bytes",
                   cli_number_json(found->has_free_bytes, found->free_bytes), "missing_users", users,
-                  "findings", findings));
+                  "findings", findings, "copies_acls", copies_acls));
 }
 
 /* Returns how many would be copied. */
@@ -202,18 +204,25 @@ static int create(struct cli_mirror_run *run)
     if (r != CLI_OK)
         return r;
     KC_SET(&settings, throttle_bytes, (uint64_t)args->throttle);
+    if (run->mirror != NULL && !args->mirror.no_acls && !settings.acls) /* as by default before */
+        KC_SET(&settings, acls, run->mirror->settings->acls);
     if (run->mirror != NULL && !args->dry_run)
         return create_again(run, &settings);
     r = cli_mirror_check(run, &settings, &found);
     if (r != CLI_OK || found == NULL)
         return r;
+    if (found->copies_acls)
+        KC_SET(&settings, acls, true);
     r = cli_mirror_judge(run, &settings, found);
     if (r == CLI_OK && !args->dry_run)
         r = cli_confirm(args, "This starts the copy. The source is only read.");
     if (r == CLI_OK && !args->dry_run)
         r = request_creation(run, &settings, found->cluster_id);
     if (args->json)
-        print_json(run, found, r != CLI_OK ? "refused" : args->dry_run ? "planned" : "created");
+        print_json(run, found, settings.acls,
+                   r != CLI_OK     ? "refused"
+                   : args->dry_run ? "planned"
+                                   : "created");
     else if (r == CLI_OK && !args->dry_run)
         cli_say(args, "mirror %s is created. See: %s", run->name,
                 KW_COMMAND("kvorum mirror status %s --watch", run->name));
@@ -222,8 +231,11 @@ static int create(struct cli_mirror_run *run)
 
 int cli_mirror_create(const struct cli_args *args)
 {
-    if (args->mirror.source != NULL)
+    if (args->mirror.source == NULL)
+        cli_error("give the brokers to copy from, as in: --source kafka-1:9092,kafka-2:9092");
+    else if (args->mirror.no_acls && (args->mirror.acls || args->mirror.wide_acls))
+        cli_error("--no-acls does not go with --acls or --wide-acls");
+    else
         return cli_mirror_with(args, "cannot create the mirror", false, create, NULL);
-    cli_error("give the brokers to copy from, as in: --source kafka-1:9092,kafka-2:9092");
     return CLI_USAGE;
 }

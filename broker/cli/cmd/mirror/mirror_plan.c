@@ -19,6 +19,8 @@ static bool needs_source(const struct cli_mirror_run *run)
     const Kvorum__MirrorStatus *m = run->mirror;
     if (run->args->mirror.group_pattern != NULL)
         return true;
+    if (m->sync != NULL && m->sync->access != NULL && m->sync->access->switched)
+        return true;
     for (size_t i = 0; m->reversal != CLI_REVERSAL_RETIRED && i < m->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
         if (cli_mirror_selects(run, t->name) && !t->failed_over &&
@@ -98,6 +100,7 @@ void cli_mirror_plan_print(struct cli_mirror_run *run, const struct cli_mirror_p
         cli_say(run->args,
                 "affected group: %zu that you may not describe, or that do not fit into the list",
                 f->affected_groups_count - f->n_affected_groups);
+    cli_mirror_print_access(run, f->access);
 }
 
 void cli_mirror_plan_add_json(const struct cli_mirror_plan *plan, json_t *o)
@@ -112,6 +115,7 @@ void cli_mirror_plan_add_json(const struct cli_mirror_plan *plan, json_t *o)
                      cli_mirror_groups_json(f->affected_groups, f->n_affected_groups),
                      "source_error", cli_text_json(plan->error)));
     cli_mirror_add_promoted_json(f->promoted, o);
+    cli_mirror_add_access_json(f->access, o);
 }
 
 /* Kafka Streams names its internal topics after its group. */

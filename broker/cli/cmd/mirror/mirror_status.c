@@ -155,6 +155,7 @@ static json_t *mirror_json(const Kvorum__MirrorStatus *m)
     json_t *groups = cli_mirror_groups_json(s->skipped_groups, s->n_skipped_groups);
     cli_mirror_add_offsets_json(s, o);
     cli_mirror_add_promoted_json(s->promoted, o);
+    cli_mirror_add_access_json(s->access, o);
     (void)json_object_set_new(o, "promoted_groups", promoted_groups_json(m));
     (void)json_object_set_new(o, "waiting_groups",
                               cli_mirror_groups_json(s->waiting_groups, s->n_waiting_groups));
@@ -366,6 +367,7 @@ static void print_switched(struct cli_mirror_run *run)
         print_reasons(run->args, "promoted, not checked", s->promoted->unchecked,
                       s->promoted->n_unchecked, s->promoted->unchecked_count);
     cli_mirror_print_late(run, s->promoted);
+    cli_mirror_print_access(run, s->access);
 }
 
 static void print_mirror(struct cli_mirror_run *run)

@@ -43,6 +43,17 @@ static enum outcome worse(enum outcome a, enum outcome b)
     return a > b ? a : b;
 }
 
+static const Kvorum__MirrorAccessStatus *access_of(const struct verification *v)
+{
+    return v->found != NULL ? v->found->access : NULL;
+}
+
+/* After a switch, the operator decides who has access here. */
+static bool lacks_access(const struct verification *v)
+{
+    return access_of(v) != NULL && access_of(v)->differences_count > 0 && !access_of(v)->switched;
+}
+
 static void print_topics(const struct verification *v)
 {
     static const char *const columns[] = {"TOPIC", "RESULT",      ">PARTITIONS", ">RECORDS",
@@ -108,10 +119,13 @@ static void print_text(const struct verification *v, enum outcome outcome)
     else if (v->compared_groups >= 0)
         cli_say(args, "groups with the source's offsets: %" PRId64, v->compared_groups);
     cli_mirror_print_late(v->run, v->promoted);
+    cli_mirror_print_access(v->run, access_of(v));
     if (outcome == EQUAL && args->mirror.quick)
         cli_say(args,
                 "The copy has the source's ends and group offsets%s. No records were compared.",
                 json_array_size(v->left_out) > 0 ? ", apart from what was not compared" : "");
+    else if (outcome == INCOMPLETE && lacks_access(v))
+        cli_say(args, "The copy is incomplete: applications would not have the source's rights.");
     else if (outcome == INCOMPLETE)
         cli_say(args, "The copy is incomplete. To verify only the other topics, use --topics.");
     else if (outcome == EQUAL)
@@ -132,6 +146,7 @@ static void print_json(const struct verification *v, enum outcome outcome, json_
         v->groups, "equal_groups", cli_number_json(v->compared_groups >= 0, v->compared_groups),
         "error", cli_text_json(v->inventory.text));
     cli_mirror_add_promoted_json(v->promoted, o);
+    cli_mirror_add_access_json(access_of(v), o);
     cli_json_print(v->run->args, o);
 }
 
@@ -148,7 +163,7 @@ int cli_verification_report(const struct verification *v)
         if (v->run->args->json)
             (void)json_array_append_new(list, partition_json(p));
     }
-    if (json_array_size(v->skipped) + json_array_size(v->groups) > 0)
+    if (json_array_size(v->skipped) + json_array_size(v->groups) > 0 || lacks_access(v))
         outcome = worse(outcome, INCOMPLETE);
     if (v->promoted->late_count > 0)
         outcome = DIFFERENT;

@@ -47,6 +47,27 @@ void cli_mirror_print_late(struct cli_mirror_run *run, const Kvorum__MirrorPromo
                        "again, see \"A second attempt\" in the manual's page on migration.");
 }
 
+void cli_mirror_add_access_json(const Kvorum__MirrorAccessStatus *s, json_t *o)
+{
+    (void)json_object_set_new(o, "access_differences",
+                              s != NULL ? cli_mirror_reasons_json(s->differences, s->n_differences)
+                                        : json_array());
+}
+
+void cli_mirror_print_access(const struct cli_mirror_run *run, const Kvorum__MirrorAccessStatus *s)
+{
+    if (s == NULL || s->differences_count == 0)
+        return;
+    json_auto_t *list = cli_mirror_reasons_json(s->differences, s->n_differences);
+    cli_mirror_print_reasons(run->args, "access differs", list);
+    if (s->differences_count > s->n_differences)
+        cli_say(run->args, "access differs: %zu more that do not fit into the list",
+                s->differences_count - s->n_differences);
+    if (s->switched)
+        cli_say(run->args, "Since the switch, the mirror changes no ACL here. To take over a "
+                           "change, see \"ACLs\" in the manual's page on mirrors.");
+}
+
 void cli_mirror_warn_of_switch(struct cli_mirror_run *run)
 {
     const Kvorum__MirrorSyncStatus *s = run->mirror->sync;
