@@ -129,7 +129,7 @@ enum sch_type sch_type_of(const struct sch_schema *schema)
 char *sch_print(const struct sch_schema *schema, enum sch_form form)
 {
     struct kb_buf text = {0};
-    if (form == SCH_ROUNDED && schema->type != SCH_JSON)
+    if (form == SCH_ROUNDED && schema->type == SCH_AVRO)
         form = SCH_IDENTITY;
     formats[schema->type]->print(schema->parsed, form, &text);
     kb_buf_append(&text, "", 1);

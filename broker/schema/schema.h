@@ -75,7 +75,9 @@ enum sch_form {
     SCH_STORED,   /* Protobuf source as it was sent, with LF as its line end; all else canonical */
     SCH_RESOLVED, /* format=resolved: canonical, and Avro includes the types of its references */
     SCH_IDENTITY, /* normalized and resolved; equal numbers of a JSON Schema have one spelling */
-    SCH_ROUNDED,  /* the same, with those numbers rounded to 64 bits */
+    /* The same, without what earlier releases lost: those numbers are rounded to 64 bits, and a
+     * descriptor lacks the options of confluent/meta.proto unless it imports that. */
+    SCH_ROUNDED,
 };
 
 /* Never fails. With the same references, the text parses again and reads every record alike. */

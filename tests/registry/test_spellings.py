@@ -7,8 +7,10 @@ from random import Random
 
 import pytest
 from confluent_kafka import Producer
+from confluent_kafka.schema_registry.common.protobuf import get_inline_tags
 from formats import SEED
 from google.protobuf.descriptor_pb2 import FileDescriptorProto, FileDescriptorSet
+from google.protobuf.descriptor_pool import DescriptorPool
 from registries import PATIENCE, body_of, record
 
 PROTO3 = 'syntax = "proto3"; '
@@ -165,3 +167,19 @@ def test_an_avro_type_may_be_used_before_its_definition(registry):
         return record({"name": "a", "type": first}, {"name": "b", "type": second})
     item = record("x", name="Item")
     assert registry.ok("GET", f"/schemas/ids/{registry.register('ahead', order('Item', item))}/schema") == order(item, "Item")
+
+
+def test_tags_without_their_import_reach_the_clients_rules(new_registry):
+    r = new_registry(1)
+    plain, tagged = (PROTO3 + f"message Person {{ string ssn = 2{option}; }}" for option in ("", ' [(confluent.field_meta).tags = "PII"]'))
+    number = r.register("text", tagged, "PROTOBUF")
+    assert r.ok("GET", f"/schemas/ids/{number}")["schema"] == tagged
+    descriptor = r.ok("GET", f"/schemas/ids/{number}?format=serialized")["schema"]
+    assert get_inline_tags(DescriptorPool().AddSerializedFile(b64decode(descriptor)).message_types_by_name["Person"].fields[0]) == {"PII"}
+    assert r.ok("POST", "/subjects/text", body_of(descriptor, "PROTOBUF"))["id"] == number
+
+    old = r.register("descriptor", plain, "PROTOBUF")  # what earlier releases stored for that descriptor
+    assert r.ok("POST", "/subjects/descriptor", body_of(descriptor, "PROTOBUF"))["id"] == old
+    new = r.register("descriptor", descriptor, "PROTOBUF")
+    assert new != old and "PII" in r.ok("GET", f"/schemas/ids/{new}")["schema"]
+    assert [r.ok("POST", "/subjects/descriptor", body_of(text, "PROTOBUF"))["id"] for text in (tagged, descriptor, plain)] == [new, new, old]

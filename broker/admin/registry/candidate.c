@@ -259,10 +259,11 @@ const Kvorum__RegistrySchema *cli_candidate_look_up(struct cli_registry *r, stru
     const Kvorum__RegistryResponse *head = cli_registry_find(r, last);
     if (head == NULL || !match_meaning(r, c, deleted, false, &same))
         return NULL;
-    /* Release 0.6.0 stored a serializer's map entries as map<>, and up to 0.7.0 normalizing rounded
-     * numbers. A producer that may not register must still find that version. One that registers
-     * gets a new one, which every client reads alike. */
-    if (same == NULL && (head->highest_legacy_id > 0 || strcmp(c->schema.type, "JSON") == 0) &&
+    /* Release 0.6.0 stored a serializer's map entries as map<>, up to 0.7.0 normalizing rounded
+     * numbers, and up to 0.10.0 a descriptor could lose options. A producer that may not register
+     * must still find that version. One that registers gets a new one, which every client reads
+     * alike. */
+    if (same == NULL && (head->highest_legacy_id > 0 || strcmp(c->schema.type, "AVRO") != 0) &&
         !match_meaning(r, c, deleted, true, &same))
         return NULL;
     return same != NULL ? same : cli_registry_refuse(r, KC_REGISTRY_NO_SCHEMA, "Schema not found");

@@ -205,7 +205,7 @@ void unmark(pb::Message *element)
     }
 }
 
-void for_each_element(pb::Message *element, void (*change)(pb::Message *))
+void for_each_element(pb::Message *element, const std::function<void(pb::Message *)> &change)
 {
     const pb::Reflection *reflection = element->GetReflection();
     std::vector<const Field *> parts;

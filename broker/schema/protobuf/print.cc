@@ -120,9 +120,77 @@ void list_options(const pb::Message &options, bool custom, Texts *to)
     }
 }
 
+/* Confluent's tools write its options without importing confluent/meta.proto, and its clients read
+ * their tags and parameters all the same. */
+struct Meta {
+    static constexpr int NUMBER = 1088; /* of each of that file's options */
+    std::unique_ptr<Schema> importer = {};
+
+    const pb::DescriptorPool &pool();
+    bool encode(const pb::Message &options, const pb::UninterpretedOption &option, string *ret);
+    void link(pb::Message *element);
+};
+
+/* Few schemas need it, so it is built on first use. */
+const pb::DescriptorPool &Meta::pool()
+{
+    sch_walk walk = {};
+    sch_source source = {};
+    source.text = kb_view_str("syntax = 'proto3'; import 'confluent/meta.proto';");
+    if (importer == nullptr)
+        importer.reset(static_cast<Schema *>(sch_protobuf.parse(&walk, &source)));
+    return importer->pool;
+}
+
+/* The encoded value of an option of confluent/meta.proto. False for any other, or an invalid one.
+ */
+bool Meta::encode(const pb::Message &options, const pb::UninterpretedOption &option, string *ret)
+{
+    const string &name = option.name(0).name_part();
+    if (!option.name(0).is_extension() || name.find("confluent.") > 1)
+        return false;
+    const Field *meta = pool().FindExtensionByName(name.substr(name[0] == '.'));
+    if (meta == nullptr || meta->containing_type()->full_name() != options.GetTypeName())
+        return false;
+    string text = option.aggregate_value();
+    if (option.name_size() > 1 || !option.has_aggregate_value()) {
+        text = unknown_option(option);
+        text = ":" + text.substr(text.find(" = ") + strlen(" ="));
+    }
+    for (int i = option.name_size() - 1; i > 0; i--)
+        text = option.name(i).name_part() + (i + 1 < option.name_size() ? "{" + text + "}" : text);
+    pb::DynamicMessageFactory factory;
+    std::unique_ptr<pb::Message> value(factory.GetPrototype(meta->message_type())->New());
+    pb::TextFormat::Parser parser;
+    ErrorSink ignored;
+    parser.RecordErrorsTo(&ignored);
+    return parser.ParseFromString(text, value.get()) && value->SerializeToString(ret);
+}
+
+/* Encodes the options of confluent/meta.proto that are not linked, as its import would have. */
+void Meta::link(pb::Message *element)
+{
+    const pb::Reflection *reflection = element->GetReflection();
+    const Field *list = element->GetDescriptor()->FindFieldByName("uninterpreted_option");
+    int count = list != nullptr ? reflection->FieldSize(*element, list) : 0;
+    int kept = 0;
+    for (int i = 0; i < count; i++) {
+        string bytes;
+        const auto &option = reflection->GetRepeatedMessage(*element, list, i);
+        if (encode(*element, static_cast<const pb::UninterpretedOption &>(option), &bytes))
+            reflection->MutableUnknownFields(element)->AddLengthDelimited(NUMBER, bytes);
+        else
+            reflection->SwapElements(element, list, i, kept++);
+    }
+    for (; count > kept; count--)
+        reflection->RemoveLast(element, list);
+}
+
 struct Printer {
     const Schema &schema;
-    bool normalize;
+    sch_form form;
+    bool normalize = form == SCH_NORMALIZED || form == SCH_IDENTITY || form == SCH_ROUNDED;
+    Meta meta = {}; /* outlives the factory */
     pb::DynamicMessageFactory factory{};
     string out = {};
     size_t indent = 0;
@@ -183,16 +251,26 @@ void Printer::end()
     line("}");
 }
 
-Texts Printer::options(const pb::Message &from)
+Texts Printer::options(const pb::Message &written)
 {
     Texts texts;
-    list_options(from, false, &texts);
+    std::unique_ptr<pb::Message> from(written.New());
+    from->CopyFrom(written);
+    if (form == SCH_IDENTITY) /* so that a text equals its descriptor */
+        meta.link(from.get());
+    list_options(*from, false, &texts);
+    if (from->GetReflection()->GetUnknownFields(*from).empty())
+        return texts;
     /* Only the schema's own pool knows its custom options. */
-    const pb::Descriptor *type = schema.pool.FindMessageTypeByName(from.GetTypeName());
-    if (type != nullptr && type->extension_range_count() > 0 &&
-        !from.GetReflection()->GetUnknownFields(from).empty()) {
+    const pb::Descriptor *own = schema.pool.FindMessageTypeByName(from->GetTypeName());
+    bool lacks_meta = form != SCH_ROUNDED &&
+                      (own == nullptr || !schema.pool.FindExtensionByNumber(own, Meta::NUMBER));
+    for (const pb::Descriptor *type :
+         {own, lacks_meta ? meta.pool().FindMessageTypeByName(from->GetTypeName()) : nullptr}) {
+        if (type == nullptr || type->extension_range_count() == 0)
+            continue;
         std::unique_ptr<pb::Message> custom(factory.GetPrototype(type)->New());
-        if (custom->ParsePartialFromString(from.SerializeAsString()))
+        if (custom->ParsePartialFromString(from->SerializeAsString()))
             list_options(*custom, true, &texts);
     }
     return texts;
@@ -408,6 +486,8 @@ string serialized(const pb::FileDescriptor *file)
     pb::FileDescriptorProto proto;
     file->CopyTo(&proto);
     file->CopyJsonNameTo(&proto);
+    Meta meta;
+    for_each_element(&proto, [&](pb::Message *element) { meta.link(element); });
     for_each_element(&proto, drop_unlinked_options);
     for_each_element(&proto, unmark);
     const std::set<int> exported(proto.public_dependency().begin(),
@@ -437,7 +517,7 @@ void print(const void *schema, sch_form form, kb_buf *to)
     } else if (form == SCH_STORED && !s.source.empty() && is_utf8(s.source)) {
         kb_buf_append_str(to, s.source.c_str());
     } else {
-        Printer printer{s, form == SCH_NORMALIZED || form == SCH_IDENTITY};
+        Printer printer{s, form};
         printer.file(s.file);
         kb_buf_append_str(to, unmarked(printer.out).c_str());
     }

@@ -4,6 +4,7 @@
 /* A Protobuf schema, parsed and linked by libprotobuf, which has no C interface. */
 
 #include <algorithm>
+#include <functional>
 #include <jansson.h>
 #include <map>
 #include <set>
@@ -70,8 +71,8 @@ std::string adapt_options(sch_walk *w, const std::string &text);
 void mark_clashes(pb::FileDescriptorProto *file);
 /* A name, or any text with names, as its author wrote it. */
 std::string unmarked(const std::string &text);
-/* Applies one of the next two to a part of a descriptor, and to all within it. */
-void for_each_element(pb::Message *element, void (*change)(pb::Message *));
+/* Applies a change, such as the next two, to a part of a descriptor, and to all within it. */
+void for_each_element(pb::Message *element, const std::function<void(pb::Message *)> &change);
 void unmark(pb::Message *element);
 /* Drops the options that are not linked, except those that decide how a record is read. */
 void drop_unlinked_options(pb::Message *element);

@@ -52,6 +52,29 @@ START_TEST(print__keeps_positions_and_options)
 }
 END_TEST
 
+START_TEST(print__keeps_confluents_options_without_their_import)
+{
+    use_type(SCH_PROTOBUF);
+    const char *tagged = M("string a = 1 [(confluent.field_meta).tags = 'PII', (x.y) = 1, "
+                           "(confluent.field_meta).tags = 'B'];");
+    const char *scaled = M("option (confluent.message_meta).doc = 'd'; bytes a = 1 "
+                           "[(confluent.field_meta) = {params: [{key: 'scale', value: '2'}]}];");
+    prints(printed(tagged, SCH_SERIALIZED), SCH_STORED,
+           PROTO3 "\n\nmessage M {\n  string a = 1 [(confluent.field_meta) = { tags: 'PII' tags: "
+                  "'B' }];\n}\n");
+    const char *descriptor = printed(scaled, SCH_SERIALIZED);
+    ck_assert(same(scaled, descriptor));
+    ck_assert(same(scaled, printed(descriptor, SCH_STORED)));
+    ck_assert(!same(descriptor, M("bytes a = 1;")));
+    /* What earlier releases stored for a text, and for its descriptor. */
+    ck_assert(strstr(printed(tagged, SCH_NORMALIZED), "(confluent.field_meta).tags = \"PII\""));
+    prints(descriptor, SCH_ROUNDED, printed(M("bytes a = 1;"), SCH_ROUNDED));
+    const char *invalid = M("string a = 1 [(confluent.field_meta).unknown = 1, "
+                            "(confluent.file_meta).doc = 'd', (confluent.field_meta) = 5];");
+    ck_assert(same(printed(invalid, SCH_SERIALIZED), M("string a = 1;")));
+}
+END_TEST
+
 #define ENTRY                                                                                      \
     "repeated MEntry m = 1; message MEntry { option map_entry = true; bool key = 1; bool value = " \
     "2; }"
@@ -204,6 +227,7 @@ START_TEST(limits__protect_the_library)
 END_TEST
 
 UNIT_MAIN("schema_protobuf", parse__names_the_mistake, print__keeps_positions_and_options,
+          print__keeps_confluents_options_without_their_import,
           positions__count_the_declarations_of_the_text, parse__accepts_what_other_registries_store,
           compare__names_the_field_and_the_rule, records__convert_both_ways,
           limits__protect_the_library, outline__tells_apart_only_different_schemas)
