@@ -8,7 +8,7 @@ from urllib.parse import urlencode
 
 from brokers import Cluster, free_ports
 from confluent_kafka import Consumer, Producer
-from layouts import DEFAULT
+from layouts import DEFAULT, jaas
 from load import wait_until
 from needs import need
 from playwright.sync_api import expect, sync_playwright
@@ -18,6 +18,10 @@ PATIENCE = 90  # seconds
 MARKUP = '<img src=x onerror="window.injected=1"><script>window.injected=1</script>'
 GROUP = MARKUP + '\\"} 1\nforged 1 ?&#/'
 CHANGE_HEADERS = {"Content-Type": "application/json", "Kvorum-Change": "1"}
+
+# For a controller listener with SASL_PLAINTEXT.
+NODE_LOGIN = {"sasl.mechanism.controller.protocol": "PLAIN", "listener.name.controller.sasl.enabled.mechanisms": "PLAIN",
+              "listener.name.controller.plain.sasl.jaas.config": jaas("node", ["node"]), "kvorum.peer.users": "User:node"}
 
 
 def wait_for(condition, what, seconds=PATIENCE):
@@ -130,8 +134,8 @@ def secured(folder, nodes, settings=None):
     """A cluster with SCRAM, ACLs and changes. Its super user is admin."""
     password = folder / "password"
     password.write_text("admin-secret")
-    return ServedCluster(nodes, {
-        "listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "kvorum.http.changes.enable": "true",
+    return ServedCluster(nodes, NODE_LOGIN | {
+        "listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "kvorum.http.changes.enable": "true",
         "sasl.enabled.mechanisms": "SCRAM-SHA-512,SCRAM-SHA-256", "kvorum.initial.user": "admin", "kvorum.initial.password.file": password,
         "super.users": "User:admin", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", **(settings or {})},
         admin=("--user", "admin", "--password-file", password))

@@ -7,7 +7,7 @@ import time
 import pytest
 from pki import Authority
 from playwright.sync_api import expect
-from served import MARKUP, ServedCluster, dialog_for, submit, wait_for
+from served import MARKUP, NODE_LOGIN, ServedCluster, dialog_for, submit, wait_for
 
 pytestmark = pytest.mark.xdist_group(__name__)
 
@@ -36,8 +36,8 @@ def secured(tmp_path_factory):
     pki = Authority(tmp_path_factory.mktemp("pki"))
     password = pki.write("password", PASSWORD.encode())
     web = pki.node(1)
-    cluster = ServedCluster(tls=pki.context(), admin=("--tls-ca", pki.cert, "--user", "admin", "--password-file", password), settings={
-        "listener.security.protocol.map": "CLIENT:SASL_SSL,CONTROLLER:PLAINTEXT",
+    cluster = ServedCluster(tls=pki.context(), admin=("--tls-ca", pki.cert, "--user", "admin", "--password-file", password), settings=NODE_LOGIN | {
+        "listener.security.protocol.map": "CLIENT:SASL_SSL,CONTROLLER:SASL_PLAINTEXT",
         "ssl.keystore.location": pki.node(1).pem,
         "ssl.truststore.location": pki.cert,
         "listener.name.http.ssl.keystore.location": web.pem,

@@ -11,7 +11,7 @@ from layouts import jaas, password
 from needs import need, need_node
 from playwright.sync_api import expect
 from programs import BUILD, ROOT, check_config
-from served import MARKUP, ServedCluster, dialog_for, submit, wait_for
+from served import MARKUP, NODE_LOGIN, ServedCluster, dialog_for, submit, wait_for
 
 pytestmark = pytest.mark.xdist_group(__name__)
 
@@ -24,8 +24,8 @@ class Site:
         [self.port] = free_ports(1)
         self.issuer, self.policy, self.process = f"http://localhost:{self.port}", directory / "policy", None
         (directory / "password").write_text(password("admin"))
-        self.cluster = ServedCluster(1, {
-            "listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
+        self.cluster = ServedCluster(1, NODE_LOGIN | {
+            "listener.security.protocol.map": "CLIENT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER",
             "listener.name.client.plain.sasl.jaas.config": jaas("admin", ["admin"]), "super.users": "User:admin",
             "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
             "sasl.oauthbearer.jwks.endpoint.url": f"http://127.0.0.1:{self.port}/jwks", "sasl.oauthbearer.expected.issuer": self.issuer,

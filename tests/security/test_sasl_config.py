@@ -1,5 +1,6 @@
 """SASL settings that stop the start, and the sources of users."""
 import pytest
+from applying import AUTHORIZER
 from login import PLAIN_MODULE, outcome
 from programs import check_config
 from secured import wait_for
@@ -27,10 +28,27 @@ VALID = {"listeners": "SASL_PLAINTEXT://127.0.0.1:9092", MECHANISMS: "PLAIN", JA
     ({MECHANISMS: "OAUTHBEARER"}, "without signing keys"),
     ({MECHANISMS: "OAUTHBEARER", JWKS_URL: "file:" + __file__}, "not a JSON object"),
     ({MECHANISMS: "OAUTHBEARER", JWKS_URL: "/jwks.json"}, "must start with"),
+    ({MECHANISMS: "OAUTHBEARER", JWKS_URL: "https://idp.localhost/keys"}, "would accept tokens of any issuer"),
 ])
 def test_refused_settings(settings, message):
     result = check_config(VALID | settings)
     assert result.returncode == 2 and message in result.stderr and "s3cret" not in result.stderr
+
+
+@pytest.mark.parametrize(("settings", "starts"), [
+    ({}, False), ({"super.users": None}, False), ({"super.users": "User:ANONYMOUS2"}, False),
+    ({"listeners": VALID["listeners"]}, False),  # the voters give it a controller listener
+    ({"super.users": "User:admin; User:ANONYMOUS"}, True), ({"allow.everyone.if.no.acl.found": "true"}, True),
+    ({"authorizer.class.name": None}, True), ({"listeners": VALID["listeners"], "controller.quorum.voters": None}, True),
+    ({"listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "kvorum.peer.sasl.mode": "accept",
+      "sasl.mechanism.controller.protocol": "PLAIN",
+      "listener.name.controller.plain.sasl.jaas.config": f'{PLAIN_MODULE} required username="n" password="p" user_n="p";'}, True)])
+def test_acls_need_nodes_that_log_in(settings, starts):
+    result = check_config(VALID | AUTHORIZER | {
+        "super.users": "User:admin", "node.id": 1, "listeners": VALID["listeners"] + ",CONTROLLER://127.0.0.1:9093",
+        "controller.quorum.voters": "1@127.0.0.1:9093"} | settings)
+    assert (result.returncode, "ACLs are on, but listener CONTROLLER admits nodes" in result.stderr) == (0 if starts else 2, not starts), result.stderr
+    assert "ANONYMOUS" not in result.stderr
 
 
 def test_first_password_with_a_trailing_space(tmp_path):

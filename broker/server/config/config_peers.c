@@ -242,6 +242,20 @@ static void finish_inter_broker_login(struct srv_config *c, const struct srv_lis
 
 /* ---- the result ---- */
 
+/* Kafka demands ClusterAction of a node, which an anonymous one has only with these settings. */
+static bool denies_anonymous(const struct srv_config *c)
+{
+    if (!srv_config_has(c, "authorizer.class.name") ||
+        srv_config_bool(c, "allow.everyone.if.no.acl.found"))
+        return false;
+    const char *list = srv_config_text(c, "super.users");
+    for (struct kb_view item; (item = node_principals_next(&list)).size > 0;) {
+        if (kb_view_equal(item, kb_view_str("User:ANONYMOUS")))
+            return false;
+    }
+    return true;
+}
+
 static void check_exposure(struct srv_config *c, struct srv_listener_setting *l)
 {
     bool secured = srv_config_has(c, "authorizer.class.name");
@@ -256,7 +270,15 @@ static void check_exposure(struct srv_config *c, struct srv_listener_setting *l)
     if (has_tls || has_sasl)
         remedy = has_tls ? "Finish the move to " TLS_MODE "=require"
                          : "Remove " SASL_MODE " once all nodes log in";
-    if (l->exposed)
+    /* A node without a list of voters listens for others only on a random port of localhost. */
+    bool is_private = l->implicit && c->voters_count == 0;
+    if (l->exposed && !has_tls && !has_sasl && !is_private && denies_anonymous(c))
+        srv_config_error(c,
+                         "ACLs are on, but listener %s admits nodes without authentication, and a "
+                         "node may read and change all data. Map it to SSL or SASL_SSL in "
+                         "listener.security.protocol.map. See node-security.md in the manual",
+                         l->name);
+    else if (l->exposed)
         srv_config_warn(c,
                         "listener %s admits nodes without authentication: whoever reaches it can "
                         "read and change all data. %s",

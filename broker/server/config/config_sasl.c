@@ -104,15 +104,17 @@ static void check_http_client(const struct srv_sasl_scope *s)
         srv_config_warn(s->config, JWKS_URL " cannot be read: %s", why);
 }
 
-/* Kafka refuses to start without these. */
+/* Kafka refuses to start without either. Without an audience, tokens that have one are refused, so
+ * that opens nothing. */
 static void check_expected_claims(const struct srv_sasl_scope *s)
 {
     const struct ks_jwt_policy *tokens = &s->listener->server.tokens;
     if (tokens->issuer == NULL && !is_true(s, OAUTH "allow.unverified.issuer"))
-        srv_config_notice(s->config,
-                          "listener %s accepts tokens of any issuer that shares its signing keys. "
-                          "Set " OAUTH "expected.issuer, or " OAUTH "allow.unverified.issuer=true",
-                          s->listener->name);
+        srv_config_error(
+            s->config,
+            "listener %s would accept tokens of any issuer that shares its signing keys. "
+            "Set " OAUTH "expected.issuer, or " OAUTH "allow.unverified.issuer=true",
+            s->listener->name);
     if (tokens->audiences == NULL && !tokens->any_audience)
         srv_config_notice(s->config,
                           "listener %s accepts only tokens without an audience. Set " OAUTH
