@@ -643,6 +643,7 @@ static void fill_self(struct status_build *b)
     KC_SET(r, held_defaults, node_defaults_held_count(n));
     r->has_expiry_delay_ms = node_clock_held_ms(n, &r->expiry_delay_ms);
     KC_SET(r, replicas_catching_up, node_replicas_catching_up(n));
+    KC_SET(r, awaits_signing_keys, node_awaits_signing_keys(n));
     KC_SET(r, disk_slow, node_disk_is_slow(n));
     KC_SET(r, disk_full, node_lifecycle_disk_is_full(n));
     api_status_threads(b->rq, r);
@@ -714,6 +715,7 @@ static void respond_denied(struct node_request *rq)
     resp.state = kc_str(node_state_name(node_state(rq->node)));
     KC_SET(&resp, replicas_catching_up,
            node_replicas_catching_up(rq->node) > 0); /* no count for it */
+    KC_SET(&resp, awaits_signing_keys, node_awaits_signing_keys(rq->node));
     resp.denied = kc_str(node_image_is(rq->node, NODE_IMAGE_JOINED)
                              ? "the request needs the Describe permission on the cluster"
                              : "only super.users may ask a node that has not joined the cluster");

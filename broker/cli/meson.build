@@ -182,6 +182,7 @@ cli_lib = static_library('cli', cli_templates, files(
     'setup/doctor.c',
     'setup/doctor_access.c',
     'setup/doctor_data.c',
+    'setup/doctor_scrape.c',
     'setup/findings.c',
     'setup/first_users.c',
     'setup/folders.c',

@@ -28,7 +28,10 @@ struct service {
 static void publish_to(struct service *s, struct http_listener *l, enum srv_https_site which,
                        json_t *peers)
 {
-    http_listener_publish(l, node_state(srv_service_node(s->broker)), s->replicas_catching_up,
+    const struct node *n = srv_service_node(s->broker);
+    const char *out_of_sync = s->replicas_catching_up > 0 ? "catching up" : NULL;
+    http_listener_publish(l, node_state(n),
+                          node_awaits_signing_keys(n) ? "no signing keys" : out_of_sync,
                           srv_certificates_any_refused(s->certificates), peers);
     http_listener_set_stores(l, srv_certificates_https(s->certificates, which),
                              srv_certificates_query_trust(s->certificates));

@@ -1,4 +1,5 @@
 /* The life of a node: start, clock, stop. */
+#include "broker/node/base/sasl.h"
 #include "broker/node/base/controller_settings.h"
 #include "broker/node/base/agreement.h"
 #include "broker/node/hooks.h"
@@ -200,6 +201,17 @@ uint32_t node_replicas_catching_up(const struct node *n)
                  !meta_partition_in_isr(m, n->config.node_id);
     }
     return count;
+}
+
+bool node_awaits_signing_keys(const struct node *n)
+{
+    const struct node_sasl *s = n->config.controller_only ? NULL : n->config.sasl;
+    for (const struct node_sasl_listener *l = s != NULL ? s->listeners : NULL; l != NULL;
+         l = l->next) {
+        if (l->keys_url != NULL && !l->had_keys && ks_jwks_is_empty(l->server.tokens.keys))
+            return true;
+    }
+    return false;
 }
 
 int32_t node_id(const struct node *n)

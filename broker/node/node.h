@@ -34,6 +34,9 @@ enum node_state node_state(const struct node *n);
 /* How many of this node's replicas have yet to return to their ISR. Replicas without a leader and
  * those that a reassignment is adding do not count. Walks all local partitions. */
 uint32_t node_replicas_catching_up(const struct node *n);
+/* Whether a broker has a listener that has had no keys from its identity provider since the start.
+ * Such a broker is not in sync for the probes, so that a rolling update stops at it. */
+bool node_awaits_signing_keys(const struct node *n);
 int32_t node_id(const struct node *n);
 /* The next peer's console URL, borrowed, or NULL at the end. Start with *cursor = 0. */
 const char *node_next_console_url(struct node *n, size_t *cursor, int32_t *ret_id);

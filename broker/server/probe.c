@@ -13,7 +13,8 @@
 #include "broker/server/config/config_text.h"
 
 enum {
-    REPORT_BYTES = 6 /* node id, state, in sync; releases before 0.3 send no last byte */,
+    REPORT_BYTES = 7 /* node id, state, in its ISRs, awaits signing keys */,
+    REPORT_BYTES_MIN = 5 /* what every release sends */,
     BACKLOG = 16,
     TIMEOUT_S = 2
 };
@@ -37,8 +38,9 @@ static void on_accept(struct evconnlistener *listener, evutil_socket_t fd, struc
                       int peer_size, void *arg)
 {
     const struct srv_probes *p = arg;
-    uint8_t report[REPORT_BYTES] = {
-        [4] = (uint8_t)node_state(p->node), [5] = node_replicas_catching_up(p->node) == 0};
+    uint8_t report[REPORT_BYTES] = {[4] = (uint8_t)node_state(p->node),
+                                    [5] = node_replicas_catching_up(p->node) == 0,
+                                    [6] = node_awaits_signing_keys(p->node)};
     kb_put_be32(report, (uint32_t)p->node->config.node_id);
     (void)send(fd, report, sizeof(report), MSG_NOSIGNAL);
     (void)close(fd);
@@ -75,7 +77,8 @@ struct srv_probes *srv_probes_free(struct srv_probes *p)
     return kb_free(p);
 }
 
-const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync)
+const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync,
+                          bool *ret_awaits_keys)
 {
     const struct timeval timeout = {.tv_sec = TIMEOUT_S};
     struct sockaddr_un address;
@@ -87,11 +90,12 @@ const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id,
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
     bool responded = connect(fd, (struct sockaddr *)&address, size) == 0 &&
-                     recv(fd, report, sizeof(report), MSG_WAITALL) >= REPORT_BYTES - 1;
+                     recv(fd, report, sizeof(report), MSG_WAITALL) >= REPORT_BYTES_MIN;
     (void)close(fd);
     if (!responded)
         return NULL;
     *ret_node_id = (int32_t)kb_get_be32(report);
     *ret_in_sync = report[5] != 0;
+    *ret_awaits_keys = report[6] != 0;
     return node_state_name((enum node_state)report[4]);
 }

@@ -16,6 +16,7 @@ struct srv_probes *srv_probes_free(struct srv_probes *p);
 
 /* The state of the local broker with this listener, as a static string. NULL if it has no such
  * socket or does not respond. Blocks. */
-const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync);
+const char *srv_probe_ask(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync,
+                          bool *ret_awaits_keys);
 
 #endif

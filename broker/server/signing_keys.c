@@ -99,6 +99,7 @@ static void finish_load(struct srv_signing_keys *k)
                     KB_QUOTE(failure));
     else if (l->keys_checked_ms == 0 || lacks_keys(l))
         kb_log_info("server", "event=jwks_loaded listener=%s", l->name);
+    l->had_keys |= !ks_jwks_is_empty(l->server.tokens.keys);
     if (k->keys != NULL) {
         (void)ks_jwks_free(l->server.tokens.keys);
         l->server.tokens.keys = k->keys;

@@ -152,7 +152,8 @@ static char *perform(struct transfer *t, const char *proxy, long *ret_status)
     bool uploads = t->fetch->protobuf.size > 0;
     if (uploads && *ret_status / 100 == 2) /* receivers also send 202 and 204 */
         *ret_status = HTTP_OK;
-    bool redirected = *ret_status / 100 == 3 && t->fetch->form == NULL && !uploads;
+    bool redirected = *ret_status / 100 == 3 && t->fetch->form == NULL && !uploads &&
+                      t->fetch->authorization == NULL; /* another server must not get it */
     if (why == NULL && *ret_status != HTTP_OK && !redirected)
         why = kb_asprintf("the server sent HTTP status %ld", *ret_status);
     return why;
@@ -242,7 +243,6 @@ const char *tls_fetch_unavailable(const char *url)
 char *tls_fetch(const struct tls_fetch *f, struct kb_buf *body)
 {
     const char *missing = NULL;
-    KB_ASSERT(f->authorization == NULL || f->form != NULL); /* a redirect must not get it */
     if (is_file(f->url))
         return read_file(f->url + strlen("file:"), f->bytes_max, body);
     struct transfer t = {.fetch = f, .curl = tls_curl(&missing), .body = body};

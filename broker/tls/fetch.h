@@ -17,7 +17,7 @@ struct tls_fetch {
     struct kb_view protobuf;    /* unless empty, the body of a POST in place of a form */
     long *ret_status;           /* gets the HTTP status, or 0; may be NULL */
     int64_t *ret_retry_after_s; /* gets the header Retry-After, or 0; may be NULL */
-    const char *authorization;  /* only with a form; may be NULL */
+    const char *authorization;  /* may be NULL. With one, no redirect is followed */
     size_t bytes_max;
     unsigned timeout_s;           /* for each request */
     const atomic_bool *cancelled; /* ends the request within a second; may be NULL */

@@ -249,3 +249,10 @@ def test_extra_variables_are_strings():
     objects = render({"extraEnv": kept + [{"name": f"V{text}", "value": value} for text, value in typed.items()]})
     for item in kept + [{"name": f"V{text}", "value": text} for text in typed]:
         assert item in pod(objects)["spec"]["containers"][0]["env"]
+
+
+@pytest.mark.parametrize(("values", "setting"), [
+    ({"networkPolicy": {"enabled": True}}, "false"), ({}, None), (AUTH | {"networkPolicy": {"enabled": True}}, None),
+    ({"networkPolicy": {"enabled": True}, "config": {"kvorum.http.records.enable": "true"}}, "true")])
+def test_a_network_policy_without_logins_keeps_records_from_the_metrics_port(values, setting):
+    assert environment(render(values), "kvorum").get("KAFKA_KVORUM_HTTP_RECORDS_ENABLE") == setting

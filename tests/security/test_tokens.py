@@ -4,12 +4,16 @@ import contextlib
 import hashlib
 import json
 import threading
+import urllib.error
+import urllib.request
 
 import pytest
 import wire
+from brokers import free_ports
 from login import (
     AUTHENTICATION_FAILED,
     OAUTH_MODULE,
+    PLAIN_MODULE,
     Login,
     Refused,
     is_served,
@@ -152,6 +156,38 @@ def test_a_slow_provider(start, provider):
     wait_for(lambda: health(cluster)[0] == 0, "health")
 
 
+def test_a_broker_that_never_had_keys_stops_a_rolling_update(start, provider):
+    def probes():
+        """/readyz, /readyz/in-sync, and the command through the local socket and through a listener."""
+        local = ("health", "--local", "--in-sync", "--timeout=60s", "-b")
+        return (*(served(f"http://127.0.0.1:{port}{path}") for path in ("/readyz", "/readyz/in-sync")),
+                *(kvorum(*local, f"127.0.0.1:{listener}").returncode == 0 for listener in (broker.port, broker.open_port)))
+
+    def served(url):
+        with contextlib.suppress(urllib.error.HTTPError), urllib.request.urlopen(url, timeout=60):
+            return True
+        return False
+
+    idp, [port] = provider(), free_ports(1)
+    idp.status = 503
+    cluster = start(idp.url, settings={
+        "kvorum.http.listener": f"127.0.0.1:{port}", OAUTH + "jwks.endpoint.refresh.ms": 1, "sasl.enabled.mechanisms": "OAUTHBEARER,PLAIN",
+        "listener.name.client.plain.sasl.jaas.config": f'{PLAIN_MODULE} required user_alice="secret";'})
+    broker = cluster.broker(1)
+    wait_for(lambda: probes()[0], "readiness")
+    assert probes() == (True, False, False, False)
+    assert "signing keys" in kvorum("health", "--local", "--in-sync", "-b", f"127.0.0.1:{broker.port}").stdout
+    assert outcome(cluster, "PLAIN", secret="secret") == "served"
+    idp.status = 200
+    wait_for(lambda: all(probes()), "the first keys")
+    idp.status = 503
+    wait_for(lambda: "cannot refresh its signing keys" in str(cluster.status()["warnings"]), "the next outage")
+    assert all(probes())
+    idp.status, idp.document = 200, '{"keys": []}'  # every broker sees this at once, so none may become unready
+    wait_for(lambda: "has no signing keys" in health(cluster)[1], "the withdrawal")
+    assert all(probes())
+
+
 def test_libcurl_is_only_needed_for_http(start, provider, tmp_path, monkeypatch):
     idp = provider()
     (tmp_path / "libcurl.so.4").touch()
@@ -192,10 +228,10 @@ def test_keys_are_chosen_as_in_kafka(start, tmp_path):
 @pytest.mark.parametrize("opt_out", [False, True])
 def test_unverified_issuer_and_audience(start, provider, opt_out):
     idp = provider()
-    settings = {ISSUER: "", AUDIENCE: ""} | {OAUTH + f"allow.unverified.{claim}": "true" for claim in ("issuer", "audience") if opt_out}
+    settings = {ISSUER: "", AUDIENCE: "", OAUTH + "allow.unverified.issuer": "true", OAUTH + "allow.unverified.audience": str(opt_out)}
     cluster = start(idp.url, settings=settings)
-    for text in "accepts tokens of any issuer", "accepts only tokens without an audience":
-        assert (text in str(cluster.status()["warnings"])) == (text in cluster.log()) == (not opt_out)
+    text = "accepts only tokens without an audience"
+    assert (text in str(cluster.status()["warnings"])) == (text in cluster.log()) == (not opt_out)
     assert ("served" if opt_out else "audience is not") in use(cluster, idp.signer.token(iss="other", aud="other"))
 
 

@@ -37,6 +37,9 @@ bool cli_security_has_tls(const struct cli_security *s);
 bool cli_security_has_sasl(const struct cli_security *s);
 /* The user name of a login with a password, or NULL. */
 const char *cli_security_user(const struct cli_security *s);
+/* Appends the password or token as the value of an Authorization header, and a NUL. Appends nothing
+ * if there is neither. */
+void cli_security_authorization(const struct cli_security *s, struct kb_buf *to);
 /* How long a node may take to become ready for requests. */
 uint64_t cli_security_node_timeout_ms(const struct cli_security *s);
 

@@ -48,6 +48,15 @@ static char *request_grant(const struct cli_security *s, struct tls_fetch fetch,
     return tls_fetch(&fetch, body);
 }
 
+void cli_security_authorization(const struct cli_security *s, struct kb_buf *to)
+{
+    const char *secret = cli_security_has_sasl(s) ? kcl_settings_secret(&s->settings) : NULL;
+    if (secret != NULL && s->settings.mechanism == KS_OAUTHBEARER)
+        kb_buf_printf(to, "Bearer %s", secret);
+    else if (secret != NULL && cli_security_user(s) != NULL)
+        tls_fetch_basic(cli_security_user(s), secret, false, to);
+}
+
 char *cli_security_renew_token(struct cli_security *s)
 {
     const struct tls_fetch fetch = {.url = cli_security_get(s, KCL_TOKEN_URL_KEY),

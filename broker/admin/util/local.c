@@ -36,13 +36,14 @@ bool cli_local_address(char *ret, size_t ret_size, bool tell)
     return found;
 }
 
-const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *ret_in_sync)
+const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *ret_in_sync,
+                            bool *ret_awaits_keys)
 {
     char *host = NULL;
     uint16_t port = 0;
     if (broker == NULL || broker->probe == NULL || cli_address_next(&bootstrap, &host, &port) < 0)
         return NULL;
-    const char *state = broker->probe(host, port, ret_node_id, ret_in_sync);
+    const char *state = broker->probe(host, port, ret_node_id, ret_in_sync, ret_awaits_keys);
     (void)kb_free(host);
     return state;
 }

@@ -21,8 +21,8 @@ struct cli_local {
     char *(*address)(char **ret_note);           /* as described for srv_local_address */
     json_t *(*keys)(void);                       /* as described for srv_key_catalog */
     char *(*variable_key)(const char *variable); /* NULL = it sets no key */
-    const char *(*probe)(const char *host, uint16_t port, int32_t *ret_node_id,
-                         bool *ret_in_sync); /* static */
+    const char *(*probe)(const char *host, uint16_t port, int32_t *ret_node_id, bool *ret_in_sync,
+                         bool *ret_awaits_keys); /* static */
     cli_recover_fn *recover;
     cli_copy_fn *copy;
     bool (*ignores)(int8_t resource_type, const char *key);
@@ -45,7 +45,8 @@ void cli_local_choose_default(void);
 bool cli_local_address(char *ret, size_t ret_size, bool tell);
 /* The state of a secured broker on this machine at the first address of the list, without a login.
  * A static string, or NULL if there is no such broker. */
-const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *ret_in_sync);
+const char *cli_local_probe(const char *bootstrap, int32_t *ret_node_id, bool *ret_in_sync,
+                            bool *ret_awaits_keys);
 /* A new array. */
 json_t *cli_local_keys(void);
 /* A new string: the key that word sets if it is an environment variable, else word. */

@@ -41,8 +41,9 @@ static bool is_running(const Kvorum__StatusResponse *s)
 
 static bool passes_locally(const struct cli_args *args, const Kvorum__StatusResponse *s)
 {
-    return is_running(s) && (!args->cluster.in_sync ||
-                             (s->has_replicas_catching_up && s->replicas_catching_up == 0));
+    return is_running(s) &&
+           (!args->cluster.in_sync || (s->has_replicas_catching_up &&
+                                       s->replicas_catching_up == 0 && !s->awaits_signing_keys));
 }
 
 static int health_local(const struct cli_args *args, const Kvorum__StatusResponse *s)
@@ -52,9 +53,12 @@ static int health_local(const struct cli_args *args, const Kvorum__StatusRespons
     cli_node_problems(s, why);
     if (!healthy && is_running(s))
         (void)json_array_append_new(
-            why, json_string(s->has_replicas_catching_up
-                                 ? "some of its replicas are not back in their ISRs"
-                                 : "its release does not report whether it is in sync"));
+            why, json_string(
+                     s->awaits_signing_keys
+                         ? "it has not loaded the identity provider's signing keys since its start"
+                     : s->has_replicas_catching_up
+                         ? "some of its replicas are not back in their ISRs"
+                         : "its release does not report whether it is in sync"));
     if (args->json && !args->quiet) {
         cli_json_print(args, json_pack("{s:b, s:i, s:s, s:O}", "healthy", healthy, "node_id",
                                        s->node_id, "state", s->state, "reasons", why));
@@ -113,18 +117,21 @@ static int check(const struct cli_args *args, const struct cli_args *if_not, FIL
     c.with_other_listener = !args->quiet || args->bootstrap == cli_default_bootstrap;
     Kvorum__StatusResponse probed = KVORUM__STATUS_RESPONSE__INIT;
     bool in_sync = false;
+    bool awaits_keys = false;
     if (args->local)
-        probed.state = kc_str(cli_local_probe(args->bootstrap, &probed.node_id, &in_sync));
+        probed.state =
+            kc_str(cli_local_probe(args->bootstrap, &probed.node_id, &in_sync, &awaits_keys));
     if (probed.state != NULL) {
         KC_SET(&probed, replicas_catching_up, !in_sync);
-        (void)fprintf(key, "%s %d", probed.state, args->cluster.in_sync && in_sync);
+        KC_SET(&probed, awaits_signing_keys, awaits_keys);
+        (void)fprintf(key, "%s %d", probed.state, args->cluster.in_sync && in_sync && !awaits_keys);
         return health_local(passes_locally(args, &probed) ? args : if_not, &probed);
     }
     int r = cli_cluster_gather(if_not, args->local, &c);
     if (r == CLI_OK)
         cli_cluster_key(&c, key);
     if (r == CLI_OK && args->cluster.in_sync)
-        (void)fprintf(key, "%d", c.best->replicas_catching_up > 0);
+        (void)fprintf(key, "%d", c.best->replicas_catching_up > 0 || c.best->awaits_signing_keys);
     if (r == CLI_OK && args->local)
         r = health_local(passes_locally(args, c.best) ? args : if_not, c.best);
     else if (r == CLI_OK)

@@ -118,8 +118,7 @@ static enum setup_result judge_certificates(const struct doctor_node *n)
 
 static enum setup_result judge_metrics(const struct doctor_node *n)
 {
-    struct kw_str listener = doctor_config(n->configs, "kvorum.http.listener");
-    return listener.data == NULL ? SETUP_UNKNOWN : listener.size > 0 ? SETUP_OK : SETUP_FAILED;
+    return n->metrics;
 }
 
 static bool starts_with(struct kw_str text, const char *start)
@@ -210,8 +209,10 @@ void doctor_check_access(struct doctor *d)
          "a client needs no ACL to read or change data",
          "Set authorizer.class.name, and leave allow.everyone.if.no.acl.found false. See "
          "authorization.md."},
-        {"metrics", judge_metrics, true, "every broker serves metrics", "there are no metrics",
-         "Set kvorum.http.listener, and let Prometheus scrape it."},
+        {"metrics", judge_metrics, true, "every broker serves metrics",
+         "metrics are off, or a request for them fails,",
+         "Set kvorum.http.listener, and check that a request for /metrics succeeds from where "
+         "Prometheus runs. See metrics.md."},
         {"console", judge_sites, false, "HTTP is served only with TLS or on loopback",
          "the console or the registry is on the network without TLS",
          "Set its listener to https://HOST:PORT."},
@@ -223,6 +224,10 @@ void doctor_check_access(struct doctor *d)
         "the listeners' certificates are valid for 21 days or more",
         "a certificate expires within 21 days, or a new one was refused,",
         "Run kvorum cert renew, and install the hosts' folders. For a refusal, see: kvorum status"};
+    for (size_t i = 0; i < d->nodes_count; i++) {
+        if (!d->nodes[i].node->controller_only)
+            d->nodes[i].metrics = doctor_scrape(d, &d->nodes[i]);
+    }
     for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
         doctor_apply(d, &rules[i]);
     check_grants(d);

@@ -11,7 +11,8 @@ struct doctor_node {
     const struct cli_node *node;
     const Kvorum__StatusResponse *status;                      /* NULL: it has not told its state */
     const struct kw_describe_configs_response_result *configs; /* NULL: nor its settings */
-    bool admits_anonymous; /* the node treats this command as User:ANONYMOUS */
+    bool admits_anonymous;     /* the node treats this command as User:ANONYMOUS */
+    enum setup_result metrics; /* set by doctor_check_access */
 };
 
 struct doctor {
@@ -49,6 +50,9 @@ void doctor_list_add(struct doctor_list *l, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* "a, b and 3 more". Call it once, when the list is complete and not empty. */
 const char *doctor_list_text(struct doctor_list *l);
+
+/* Scrapes the node. SETUP_UNKNOWN if this command cannot reach its port or log in there. */
+enum setup_result doctor_scrape(const struct doctor *d, const struct doctor_node *n);
 
 void doctor_check_access(struct doctor *d);
 void doctor_check_data(struct doctor *d);

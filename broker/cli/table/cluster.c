@@ -6,7 +6,7 @@
 
 static CLI_OPTION(opt_to_node, 0, "to", "ID", CLI_NUMBER, node_id, "the new leader", 0, INT32_MAX);
 static CLI_OPTION(opt_in_sync, 0, "in-sync", NULL, CLI_SWITCH, cluster.in_sync,
-                  "with --local: its replicas must also be back in their ISRs");
+                  "with --local: it must also be back in its ISRs, and have any signing keys");
 static CLI_OPTION(opt_wait, 0, "wait", NULL, CLI_SWITCH, wait,
                   "wait until the check passes, at most for --timeout");
 static CLI_OPTION(opt_unclean, 0, "unclean", NULL, CLI_SWITCH, cluster.unclean,

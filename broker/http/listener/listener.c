@@ -177,6 +177,7 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     l->config = config;
     l->limits = http_query_limits(config);
     l->visitor_key = node_visitor_key(node);
+    l->serves_records = srv_config_bool(config, HTTP_RECORDS_KEY);
     l->changes.enabled = srv_config_bool(config, HTTP_CHANGES_KEY);
     l->changes.ids = json_array();
     l->stop_fd = eventfd(0, EFD_CLOEXEC);
@@ -184,7 +185,7 @@ struct http_listener *http_listener_open(const struct http_site *site, const str
     TAILQ_INIT(&l->connections);
     TAILQ_INIT(&l->jobs);
     (void)pthread_mutex_init(&l->lock, NULL);
-    http_listener_publish(l, NODE_STARTING, 0, false, json_array());
+    http_listener_publish(l, NODE_STARTING, NULL, false, json_array());
     KB_ASSERT(url->tls == (context != NULL));
     copy_stores(&l->stores, context, trust);
     copy_stores(&l->next_stores, context, trust);
@@ -225,8 +226,8 @@ struct http_listener *http_listener_close(struct http_listener *l)
     return kb_free(l);
 }
 
-void http_listener_publish(struct http_listener *l, enum node_state state,
-                           uint32_t replicas_catching_up, bool refuses_stores, json_t *peers)
+void http_listener_publish(struct http_listener *l, enum node_state state, const char *out_of_sync,
+                           bool refuses_stores, json_t *peers)
 {
     /* The state thread never waits for this one. The next call makes up for a skipped one. */
     if (pthread_mutex_trylock(&l->lock) != 0) {
@@ -234,8 +235,7 @@ void http_listener_publish(struct http_listener *l, enum node_state state,
         return;
     }
     json_decref(l->snapshot.peers);
-    l->snapshot = (struct http_snapshot){state, replicas_catching_up, refuses_stores, peers,
-                                         cli_now_ms()};
+    l->snapshot = (struct http_snapshot){state, out_of_sync, refuses_stores, peers, cli_now_ms()};
     (void)pthread_mutex_unlock(&l->lock);
 }
 

@@ -25,9 +25,10 @@ char *http_listener_failure(const struct http_site *site, const struct srv_confi
                             const char *why);
 /* Ends the thread and its queries. Accepts NULL; returns NULL. */
 struct http_listener *http_listener_close(struct http_listener *l);
-/* Takes peers, an array of {"node_id", "url"}. /livez fails when these calls stop. */
-void http_listener_publish(struct http_listener *l, enum node_state state,
-                           uint32_t replicas_catching_up, bool refuses_stores, json_t *peers);
+/* Takes peers, an array of {"node_id", "url"}. out_of_sync is NULL, or the static reason for which
+ * /readyz/in-sync fails. /livez fails when these calls stop. */
+void http_listener_publish(struct http_listener *l, enum node_state state, const char *out_of_sync,
+                           bool refuses_stores, json_t *peers);
 /* Borrows the results of srv_certificates_https and srv_certificates_query_trust, which apply
  * within a second. Does nothing if the HTTP thread is in the way, so call it regularly. */
 void http_listener_set_stores(struct http_listener *l, SSL_CTX *context, const char *trust);

@@ -16,6 +16,7 @@
 #include "proto/base/queue.h"
 
 #define HTTP_CHANGE_PATH "/api/v1/change"
+#define HTTP_RECORDS_KEY "kvorum.http.records.enable"
 #define HTTP_CHANGES_KEY "kvorum.http.changes.enable"
 
 enum {
@@ -32,7 +33,7 @@ enum {
 /* What the state thread last published. */
 struct http_snapshot {
     enum node_state state;
-    uint32_t replicas_catching_up;
+    const char *out_of_sync; /* a static reason, or NULL */
     bool refuses_stores;
     json_t *peers;
     uint64_t at_ms;
@@ -94,6 +95,7 @@ struct http_listener {
     TAILQ_HEAD(, http_job) jobs;               /* oldest first */
     struct kb_log_rate rate;
     struct kb_log_burst refusals;
+    bool serves_records;
     struct http_changes changes;
     struct http_lookups *lookups; /* NULL for the console */
 };

@@ -18,9 +18,9 @@ void http_reply_probe(struct evhttp_request *rq, const struct http_snapshot *s, 
     bool live = cli_now_ms() < s->at_ms + STALLED_MS;
     bool ok = live && (strcmp(path, "/livez") == 0 || s->state == NODE_RUNNING);
     const char *state = live ? node_state_name(s->state) : "stalled";
-    if (ok && strcmp(path, "/readyz/in-sync") == 0 && s->replicas_catching_up > 0) {
+    if (ok && strcmp(path, "/readyz/in-sync") == 0 && s->out_of_sync != NULL) {
         ok = false;
-        state = "catching up";
+        state = s->out_of_sync;
     }
     http_reply_json(rq, ok ? HTTP_STATUS_OK : HTTP_STATUS_UNAVAILABLE,
                     json_pack("{s:b, s:s}", "ok", ok, "state", state));
@@ -108,6 +108,10 @@ static void route(struct http_listener *l, struct evhttp_request *rq, const char
                                   http_sign_on_json(l->config)));
     } else if (strcmp(path, "/metrics/certificates") == 0) {
         reply_refusal(l, rq, s);
+    } else if (!l->serves_records && http_query_reads_records(path)) {
+        http_reply_error(rq, HTTP_STATUS_FORBIDDEN,
+                         "this node serves no records over HTTP, because " HTTP_RECORDS_KEY
+                         " is false. Use: kvorum consume");
     } else if (http_query_exists(path)) {
         submit_query(l, rq, path);
     } else {

@@ -26,6 +26,7 @@ static const struct query {
     http_query_fn *run;     /* or a query of our own */
     /* The query starts from the serving node's status, so it needs no broker. */
     bool of_nodes;
+    bool reads_records;
 } queries[] = {
     {"/health", {"health"}, .of_nodes = true},
     {"/metrics", .run = http_query_metrics, .of_nodes = true},
@@ -39,10 +40,10 @@ static const struct query {
     {"/api/v1/topic", {"topic", "describe"}, "name"},
     {"/api/v1/traffic", .run = http_query_traffic, .of_nodes = true},
     {"/api/v1/contents", .run = http_query_contents},
-    {"/api/v1/records", .run = http_query_records},
-    {"/api/v1/search", .run = http_query_search},
-    {"/api/v1/payload", .run = http_query_payload},
-    {"/api/v1/outcomes", .run = http_query_outcomes},
+    {"/api/v1/records", .run = http_query_records, .reads_records = true},
+    {"/api/v1/search", .run = http_query_search, .reads_records = true},
+    {"/api/v1/payload", .run = http_query_payload, .reads_records = true},
+    {"/api/v1/outcomes", .run = http_query_outcomes, .reads_records = true},
     {"/api/v1/subjects", .run = http_query_subjects},
     {"/api/v1/subject", .run = http_query_subject},
     {"/api/v1/schema", .run = http_query_schema},
@@ -75,6 +76,11 @@ static const struct query *find_query(const char *path)
 bool http_query_exists(const char *path)
 {
     return find_query(path) != NULL;
+}
+
+bool http_query_reads_records(const char *path)
+{
+    return http_query_exists(path) && find_query(path)->reads_records;
 }
 
 static int run_query(const struct query *q, struct cli_args *args, const json_t *params)

@@ -32,6 +32,7 @@ enum http_status {
 };
 
 bool http_query_exists(const char *path);
+bool http_query_reads_records(const char *path);
 /* Returns the exit code, which is 0 if the whole response was written. */
 int http_query_main(void);
 

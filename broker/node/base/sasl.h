@@ -28,6 +28,7 @@ struct node_sasl_listener {
     uint64_t keys_wanted_ms;  /* set by the node: when a token last named an unknown key */
     uint64_t keys_checked_ms; /* when the last finished load began, by kb_env_now_ms */
     bool keys_unavailable;    /* the last finished load failed */
+    bool had_keys;            /* before the last finished load, at any time since the start */
 
     bool had_token; /* in any login since the start */
     bool had_role;

@@ -78,11 +78,12 @@ static void choose_client_listener(struct srv_config *c, const char *key)
             c, "%s needs a client listener, also on a controller-only node. Add one to listeners",
             key);
     else if (best == 0)
-        srv_config_error(c,
-                         "%s needs a login on a secured cluster, but no listener uses "
-                         "SASL. Add one, or name a listener in " CLIENT
-                         " to give every visitor the rights of User:ANONYMOUS",
-                         key);
+        srv_config_error(
+            c,
+            "%s needs a login on a secured cluster, but no listener uses "
+            "SASL. Add one, or name a listener that needs no client certificate in " CLIENT
+            " to give every visitor the rights of User:ANONYMOUS",
+            key);
     else if (c->http.client->port == 0)
         srv_config_error(c, "%s needs a fixed port for listener %s", key, c->http.client->name);
 }

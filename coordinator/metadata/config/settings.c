@@ -155,7 +155,7 @@ static const struct meta_key settings[] = {
     {KEY("sasl.oauthbearer.expected.audience", LIST, NULL,
          "A token must name one of these audiences. If unset, it must name none.")},
     {KEY("sasl.oauthbearer.allow.unverified.issuer", BOOLEAN, "false",
-         "Without an expected issuer, accept any issuer without a warning.")},
+         "Without an expected issuer, accept any issuer. Otherwise the node does not start.")},
     {KEY("sasl.oauthbearer.allow.unverified.audience", BOOLEAN, "false",
          "Without an expected audience, accept any audience.")},
     {KEY("sasl.oauthbearer.sub.claim.name", STRING, "sub", "The claim that holds the user name.")},
@@ -675,6 +675,9 @@ static const struct meta_key settings[] = {
     {KEY("kvorum.http.client.listener", STRING, NULL,
          "The listener through which the console reads the cluster. If unset, a secured cluster "
          "uses one with SASL. Without SASL, every visitor is User:ANONYMOUS.")},
+    {KEY("kvorum.http.records.enable", BOOLEAN, "true",
+         "Let this node's HTTP listener serve records. If false, it still serves metrics, probes "
+         "and the rest of the console.")},
     {KEY("kvorum.http.changes.enable", BOOLEAN, "false",
          "Let this node's console change topics, groups, configs, users, ACLs and quotas, and "
          "produce records, within the visitor's ACLs.")},

@@ -120,7 +120,7 @@ schemaRegistry:
 networkPolicy:
   enabled: false
   clients: [] # Kafka's protocol and the schema registry
-  console: [] # the console and /metrics
+  console: [] # the console and /metrics. Without auth.enabled, the console then shows no records
   # - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
 
 metrics:

@@ -198,6 +198,10 @@ remote.log.storage.system.enable: "true"
 {{/* The settings that "config" may override. */}}
 {{- define "kvorum.defaults" -}}
 kvorum.http.advertised.urls: {{ include "kvorum.consoleUrls" . }}
+{{- if and (.Values.networkPolicy).enabled (not .Values.auth.enabled) }}
+{{- /* Otherwise the peers of networkPolicy.console could read what networkPolicy.clients protects. */}}
+kvorum.http.records.enable: "false"
+{{- end }}
 {{- /* A new pod gets its leaderships back when clients can know its address. */}}
 leader.imbalance.check.interval.seconds: "{{ max 2 .Values.updates.startDelaySeconds }}"
 {{- /* A new group waits for more members, so that it is not rebalanced for each. */}}
