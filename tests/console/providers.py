@@ -101,6 +101,8 @@ class Mock(ThreadingHTTPServer):
 
 class Keycloak(Mock):
     title, home, keys = "Keycloak", "id.example.com/realms/main", "id.example.com/realms/main/protocol/openid-connect/certs"
+    subject = "5b1f0c52-7d3e-4a49-9a55-0d6f4c1e8b27"
+    principals = f"User:{subject}", "Role:shop"
 
     def access_token(self, _):
         return self.token(aud=["kafka", "account"], azp=CLIENT, preferred_username=EMAIL, realm_access={"roles": ["shop"]})
