@@ -219,7 +219,7 @@ def test_a_password_is_written_only_if_it_differs(new_apply):
     leaked, new = apply.file.with_name("password"), apply.file.with_name("new")
     new.write_text("another\n")
     file = topic("t") | {"users": [{"name": "billing", "password-file": leaked.name}],
-                         "acls": [acl("User:billing", "read describe describe-configs", "topic:t cluster")]}
+                         "acls": [acl("User:billing", "read", "topic:t"), acl("User:billing", "describe describe-configs", "topic:t cluster")]}
     login = ["-b", f"127.0.0.1:{port}", "--user", "billing", "--password-file"]
     apply(file)
     assert apply(file).stdout == "0 differences. The cluster matches the file.\n"

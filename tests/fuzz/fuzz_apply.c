@@ -28,10 +28,12 @@ static void check_export(struct apply_state *wanted)
 static void check_empty_cluster(const struct apply_state *wanted)
 {
     struct apply_plan plan;
+    size_t needed = 0;
+    for (size_t i = 0; i < wanted->lists[APPLY_ACLS].count; i++)
+        needed += !wanted->lists[APPLY_ACLS].items[i].optional;
     apply_plan_init(&plan, wanted);
     apply_plan_compare(&plan);
-    KB_ASSERT(plan.steps[APPLY_ADD_ALLOW].count + plan.steps[APPLY_ADD_DENY].count ==
-              wanted->lists[APPLY_ACLS].count);
+    KB_ASSERT(plan.steps[APPLY_ADD_ALLOW].count + plan.steps[APPLY_ADD_DENY].count == needed);
     (void)apply_plan_lockout(&plan, &(struct apply_caller){.host = "10.0.0.1", .open = true});
     apply_plan_release(&plan);
 }

@@ -5,6 +5,7 @@
 #include <cmath>
 #include <google/protobuf/descriptor.pb.h>
 #include <google/protobuf/dynamic_message.h>
+#include <google/protobuf/io/zero_copy_stream_impl_lite.h>
 #include <google/protobuf/text_format.h>
 #include <memory>
 
@@ -186,6 +187,19 @@ void Meta::link(pb::Message *element)
         reflection->RemoveLast(element, list);
 }
 
+/* Respells NAME = { VALUE } as unknown_option does, so that the printed text prints alike. */
+string as_unlinked(const string &option)
+{
+    size_t start = option.find('{') + 1;
+    pb::io::ArrayInputStream stream(option.data() + start, (int)(option.size() - start - 1));
+    ErrorSink ignored;
+    pb::io::Tokenizer tokens(&stream, &ignored);
+    string value;
+    while (tokens.Next())
+        value += (value.empty() ? "" : " ") + tokens.current().text;
+    return option.substr(0, start) + " " + value + " }";
+}
+
 struct Printer {
     const Schema &schema;
     sch_form form;
@@ -202,6 +216,7 @@ struct Printer {
     void gap();
     void begin(const string &head);
     void end();
+    Texts custom_options(const pb::Message &from, const pb::DescriptorPool &pool);
     Texts options(const pb::Message &from);
     void option_lines(const pb::Message &from);
     template <class Type> void reserved(const Type *type, int end_offset, int max);
@@ -251,6 +266,18 @@ void Printer::end()
     line("}");
 }
 
+Texts Printer::custom_options(const pb::Message &from, const pb::DescriptorPool &pool)
+{
+    Texts texts;
+    const pb::Descriptor *type = pool.FindMessageTypeByName(from.GetTypeName());
+    if (type == nullptr || type->extension_range_count() == 0)
+        return texts;
+    std::unique_ptr<pb::Message> custom(factory.GetPrototype(type)->New());
+    if (custom->ParsePartialFromString(from.SerializeAsString()))
+        list_options(*custom, true, &texts);
+    return texts;
+}
+
 Texts Printer::options(const pb::Message &written)
 {
     Texts texts;
@@ -263,16 +290,13 @@ Texts Printer::options(const pb::Message &written)
         return texts;
     /* Only the schema's own pool knows its custom options. */
     const pb::Descriptor *own = schema.pool.FindMessageTypeByName(from->GetTypeName());
-    bool lacks_meta = form != SCH_ROUNDED &&
-                      (own == nullptr || !schema.pool.FindExtensionByNumber(own, Meta::NUMBER));
-    for (const pb::Descriptor *type :
-         {own, lacks_meta ? meta.pool().FindMessageTypeByName(from->GetTypeName()) : nullptr}) {
-        if (type == nullptr || type->extension_range_count() == 0)
-            continue;
-        std::unique_ptr<pb::Message> custom(factory.GetPrototype(type)->New());
-        if (custom->ParsePartialFromString(from->SerializeAsString()))
-            list_options(*custom, true, &texts);
+    if (form != SCH_ROUNDED &&
+        (own == nullptr || !schema.pool.FindExtensionByNumber(own, Meta::NUMBER))) {
+        for (const string &option : custom_options(*from, meta.pool()))
+            texts.push_back(as_unlinked(option));
     }
+    for (const string &option : custom_options(*from, schema.pool))
+        texts.push_back(option);
     return texts;
 }
 

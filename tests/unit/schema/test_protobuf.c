@@ -60,11 +60,12 @@ START_TEST(print__keeps_confluents_options_without_their_import)
     const char *scaled = M("option (confluent.message_meta).doc = 'd'; bytes a = 1 "
                            "[(confluent.field_meta) = {params: [{key: 'scale', value: '2'}]}];");
     prints(printed(tagged, SCH_SERIALIZED), SCH_STORED,
-           PROTO3 "\n\nmessage M {\n  string a = 1 [(confluent.field_meta) = { tags: 'PII' tags: "
+           PROTO3 "\n\nmessage M {\n  string a = 1 [(confluent.field_meta) = { tags : 'PII' tags : "
                   "'B' }];\n}\n");
     const char *descriptor = printed(scaled, SCH_SERIALIZED);
     ck_assert(same(scaled, descriptor));
     ck_assert(same(scaled, printed(descriptor, SCH_STORED)));
+    prints(printed(descriptor, SCH_STORED), SCH_NORMALIZED, printed(descriptor, SCH_NORMALIZED));
     ck_assert(!same(descriptor, M("bytes a = 1;")));
     /* What earlier releases stored for a text, and for its descriptor. */
     ck_assert(strstr(printed(tagged, SCH_NORMALIZED), "(confluent.field_meta).tags = \"PII\""));
