@@ -4,7 +4,7 @@ import json
 import pytest
 from apache import new_kafka, settings, wait_in_sync
 from brokers import free_ports
-from data import commit, fill
+from data import commit, committed, fill
 from load import wait_until
 from mirrors import Mirror, admin_of
 from pairs import StandbySteps, page
@@ -114,6 +114,11 @@ def test_after_a_switch_acls_stay_and_changes_are_named(mirror, source, target):
     admin_of(source)("group", "rm", "billing", "--yes")
     change("rm User:billing")
     change("rm User:shop")
+    for group in "next", "last":  # the second arrives in a poll that began after the changes
+        commit(source, group, "later", 0)
+        wait_until("a poll", lambda group=group: committed(target, group))
+    assert acls(target) == frozen
+    admin_of(source)("group", "rm", "next", "last", "--yes")
     retired = {"allow User:billing Read topic:orders", "allow User:billing Read group:billing", "allow User:shop Write transactional-id:shop-*"}
     mirror.wait("the retired team is named", lambda status: differences(status) == retired)
     assert not warns()
@@ -164,8 +169,6 @@ def test_a_standby_has_the_rights_of_its_applications(new_cluster, tmp_path):
     fill(primary, "orders", range(3))
     mirror = Mirror(standby, f"127.0.0.1:{primary_port}", "standby")
     mirror.write_secrets({"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "mirror", "sasl.password": "secret"})
-    for flags in ["--no-acls"], ["--topics", "orders"]:
-        assert "no ACLs" in mirror.create("--dry-run", *flags)
     admin_of(standby)("acl", "allow", "User:own", "read", "topic:*")
     assert "no ACLs" in mirror.create("--dry-run")
     admin_of(standby)("acl", "rm", "User:own", "--yes")
@@ -186,11 +189,14 @@ def test_a_standby_has_the_rights_of_its_applications(new_cluster, tmp_path):
     assert kvorum("produce", "orders", "--value", "new", *login).returncode == 0
 
 
-def test_an_unsecured_side_gets_no_acls_by_default(new_cluster, source):
+def test_other_mirrors_get_no_acls_by_default(new_cluster, mirror, source, target):
     grant(source)
     unsecured = new_cluster()
-    assert "no ACLs" in Mirror(unsecured, source.bootstrap()).create()
-    assert "no ACLs" in Mirror(new_cluster(settings=CLOSED), unsecured.bootstrap()).create("--dry-run")
+    for flags in ["--no-acls"], ["--topics", "orders"]:
+        assert "no ACLs" in mirror.create("--dry-run", *flags)
+    assert "no ACLs" in Mirror(unsecured, source.bootstrap()).create("--dry-run")
+    assert "no ACLs" in Mirror(target, unsecured.bootstrap()).create("--dry-run")
+    assert "6 ACLs" in mirror.create("--dry-run")
 
 
 def test_a_new_filter_narrows_acls_only_on_request(mirror, source, target):

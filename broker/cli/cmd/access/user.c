@@ -83,10 +83,12 @@ static int send_changes(struct cli_client *c, struct kb_arena *arena,
 {
     static const char failure[] = "cannot change the user";
     struct cli_request call = {.api_key = KW_API_ALTER_USER_SCRAM_CREDENTIALS, .request = rq};
+    uint64_t mark = cli_gaps_mark();
     cli_client_renew(c);
     int r = cli_admin(c, arena, failure, &call);
     if (r != CLI_OK)
         return r;
+    cli_gaps_expect(mark, KW_DUPLICATE_RESOURCE); /* judged below */
     const struct kw_alter_user_scram_credentials_response *got = call.response;
     if (got->results_count < 1)
         return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
