@@ -172,3 +172,22 @@ def test_the_dashboard_selects_one_cluster(evaluate):
     assert {"job", "env"} <= {variable["name"] for variable in dashboard["templating"]["list"]}
     queries = " ".join(target["expr"] for panel in dashboard["panels"] for target in panel["targets"])
     assert re.findall(r'\b(?:kafka|kvorum|process)_\w+\b(?!\{job="\$job",env="\$env")', queries) == []
+
+
+def test_the_dashboard_shows_no_figure_that_is_unknown(evaluate):
+    """A range query would make Grafana show the last value, and only a controller counts partitions without a leader."""
+    panels = [panel for panel in json.loads((MONITORING / "grafana/dashboards/kvorum.json").read_text())["panels"] if panel["type"] == "stat"]
+    assert len(panels) == 6
+    series, expected = {}, {}
+    for panel in panels:
+        [target], defaults = panel["targets"], panel["fieldConfig"]["defaults"]
+        assert target.get("instant") and defaults["thresholds"]["steps"][0]["color"] == "red", panel["title"]
+        assert defaults["mappings"] == [{"type": "special", "options": {"match": "null", "result": {"text": "Unknown", "color": "red"}}}]
+        metric = re.search(r"kafka_\w+", target["expr"])[0]
+        counts_controllers = metric.endswith("activecontrollercount")
+        for env, values, shows in ("well", "1" if counts_controllers else "0", True), ("minority", "0", counts_controllers), ("down", "1 stale _", False):
+            series[in_cluster(env, metric)] = values
+            expected[f"count({target['expr']})".replace("$job", "kafka-broker").replace("$env", env)] = ["{}"] if shows else []
+    evaluate(series, 2, expected)
+    for panel in panels[3:]:
+        assert panel["fieldConfig"]["defaults"]["thresholds"]["steps"][1] == {"color": "green", "value": 0}
