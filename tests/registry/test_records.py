@@ -81,9 +81,9 @@ def test_records_are_copied_by_their_schema(registry):
     assert registry.admin.read("staging", "--decode", form=r"%k %v %h\n") == [f"9007199254740995 {text} trace=1", "1  "]
     assert [read(registry, "staging")[0][f"{field}_schema_id"] for field in ("key", "value")] == [key, value]
     assert "Add --decode" in registry.admin(*copy, lines=registry.admin("consume", "live", "-e", "-o", "jsonl").splitlines(), code=1)
-    said = registry.admin.run("produce", "raw", "--input", "jsonl", lines=[line, line]).stderr
+    said = registry.admin.run("produce", "verbatim", "--input", "jsonl", lines=[line, line]).stderr
     assert said.count("keep their schema ids") == 1
-    assert [stored(r) for r in read(registry, "raw")] == [stored(json.loads(line))] * 2
+    assert [stored(r) for r in read(registry, "verbatim")] == [stored(json.loads(line))] * 2
 
 
 def test_mistakes_send_nothing(registry):
