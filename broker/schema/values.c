@@ -7,6 +7,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "broker/schema/numbers.h"
+#include "proto/base/scoped.h"
+
 /* An Avro record in a union takes four levels of JSON. */
 enum { SCHEMA_JSON_DEPTH_MAX = 4 * SCH_DEPTH_MAX, NUMBER_BYTES = 32, DOUBLE_DIGITS = 15 };
 
@@ -263,6 +266,81 @@ void sch_json_print_record(const json_t *value, struct kb_view text, struct kb_b
         sch_json_print_exact(value, text, false, 0, to);
     else
         sch_json_print(value, 0, to);
+}
+
+/* The size of the token at the start of the text if it must be quoted, or else 0. */
+static size_t inexact_size(const uint8_t *at, size_t size, size_t left)
+{
+    static const char *const words[] = {"NaN", "Infinity", "-Infinity"};
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++) {
+        if (*at == (uint8_t)words[i][0] && left >= strlen(words[i]) &&
+            memcmp(at, words[i], strlen(words[i])) == 0)
+            return strlen(words[i]);
+    }
+    if (!isdigit(*at) && *at != '-')
+        return 0;
+    bool is_inexact = memchr(at, 'e', size) != NULL || memchr(at, 'E', size) != NULL ||
+                      (size > DOUBLE_DIGITS && memchr(at, '.', size) != NULL) ||
+                      is_huge_integer(at, size);
+    return is_inexact ? size : 0;
+}
+
+bool sch_quote_inexact(struct kb_view text, struct kb_buf *to)
+{
+    size_t copied = 0;
+    for (size_t i = 0, size; i < text.size; i += size) {
+        size = token_size(text.data + i, text.size - i);
+        size_t quoted = inexact_size(text.data + i, size, text.size - i);
+        if (quoted == 0)
+            continue;
+        kb_buf_append(to, text.data + copied, i - copied);
+        kb_buf_printf(to, "\"%.*s\"", (int)quoted, (const char *)text.data + i);
+        size = quoted;
+        copied = i + size;
+    }
+    if (copied > 0)
+        kb_buf_append(to, text.data + copied, text.size - copied);
+    return copied > 0;
+}
+
+/* The value sign * 0.DIGITS * 10^exponent. */
+struct decimal {
+    int sign;
+    const char *digits; /* without zeros at their ends */
+    long double exponent;
+};
+
+/* The result points into `to`, which must be empty. */
+static struct decimal decimal_of(const json_t *value, struct kb_buf *to)
+{
+    KB_SCOPED_BUF printed = {0};
+    if (json_is_number(value))
+        print_scalar(value, 0, &printed);
+    const char *text = json_string_value(value);
+    size_t plus = text != NULL && *text == '+';
+    append_one_spelling(
+        text != NULL ? kb_view_str(text + plus) : kb_view_of(printed.data, printed.size), to);
+    kb_buf_append(to, "", 1);
+    char *digits = (char *)to->data + (*to->data == '-');
+    char *end = digits + strcspn(digits, "eE");
+    if (*end == '\0')
+        return (struct decimal){.digits = ""};
+    *end = '\0';
+    return (struct decimal){*to->data == '-' ? -1 : 1, digits,
+                            strtold(end + 1, NULL) + (long double)(end - digits)};
+}
+
+int sch_number_compare(const json_t *a, const json_t *b)
+{
+    KB_SCOPED_BUF a_text = {0};
+    KB_SCOPED_BUF b_text = {0};
+    const struct decimal x = decimal_of(a, &a_text);
+    const struct decimal y = decimal_of(b, &b_text);
+    if (x.sign != y.sign)
+        return x.sign - y.sign;
+    if (x.exponent != y.exponent)
+        return x.exponent < y.exponent ? -x.sign : x.sign;
+    return x.sign * strcmp(x.digits, y.digits);
 }
 
 const char *sch_text(const json_t *value)

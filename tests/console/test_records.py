@@ -104,6 +104,21 @@ def test_conditions(shop):
     assert shop(match="field", text="n = 4", **{"in": "value"}).json()["records"] == []
 
 
+def test_numbers_compare_exactly(node):
+    node.admin("topic", "create", "numbers", "-p", 1)
+    node.produce("numbers", [{"value": v} for v in [
+        '{"id": 9007199254740992, "big": 18446744073709551615}', '{"id": 9007199254740993, "big": 18446744073709551616}',
+        '{"sum": "123456789012345678.90"}', '{"sum": 123456789012345678.91}', '{"sum": -1.5e400, "tiny": 1e-400}',
+        '{"a": 1, "x": NaN, "y": [-Infinity], "s": "NaN 1e5"}', '\ufeff{"a": 1.0, "tiny": -0.0}', '{"a": 1, "cut": ', "a: 1"]])
+    for text, offsets in {
+        "id = 9007199254740993": [1], "id < 9007199254740993": [0], "big > 18446744073709551615": [1], "big = 1.8446744073709551615e19": [0],
+        "sum = 123456789012345678.9": [2], "sum = +123456789012345678.910": [3], "sum > 123456789012345678.90": [3], "sum < -1.4e400": [4],
+        "tiny = 0": [6], "tiny > 0": [4], "a = 1": [5, 6], "x = NaN": [5], 's = "NaN 1e5"': [5],
+    }.items():
+        found = node.api("search", topic="numbers", offset=0, match="field", text=text)
+        assert ([r["offset"] for r in found["records"]], found["undecoded"]["count"]) == (offsets, 1), text
+
+
 def test_bad_conditions(shop):
     for text in "", "= 1", "a =", "a === 1", "a = New York", 'a = "x', "a[x]", "a..b", "a or b", "a and", 'a ~ ""', "a and " * 16 + "a", "a" * 1025:
         assert shop(match="field", text=text).status == 400, text

@@ -1,4 +1,4 @@
-"""Keys that only start like a schema id, as Java's Long keys do, and those that have one."""
+"""Keys and values that only start like a schema id, as Java's Longs do, and those that have one."""
 import json
 import random
 import struct
@@ -9,6 +9,7 @@ from confluent_kafka import Producer
 from registries import PATIENCE, record
 
 ONE_LONG = record({"name": "id", "type": "long"})
+PLAIN = "it does not start with a schema id"
 SMALL, LARGE = b"\x02", b"\x82\x80\x01"  # 1 and 8193 in Avro. With the second, a key has eight bytes
 
 
@@ -57,6 +58,41 @@ def test_a_key_of_eight_bytes_needs_evidence(registry):
     assert whole == {"id": 8193} and isinstance(cut, str) and "cannot load schema" in unknown
 
 
+def values(registry, topic):
+    lines = registry.admin("consume", topic, "-e", "--decode", "-o", "json", "--quiet").splitlines()
+    return [r.get("value_decoded", r.get("value_decode_error")) for r in map(json.loads, lines)]
+
+
+def test_long_values_stay_plain(registry):
+    subjects = "elsewhere-value", "elsewhere-shop.Id", "sums-eu-value", "sums-key"
+    ids = [registry.register(subject, record({"name": f"plain{i}", "type": "long"})) for i, subject in enumerate(subjects)]
+    for topic, schema_id in zip(("totals", "counted", "sums-e", "sums"), ids, strict=True):
+        write(registry, topic, [(None, framed(schema_id, LARGE)), (None, struct.pack(">q", 1 << 40))])
+        assert values(registry, topic) == [PLAIN, PLAIN], topic
+    by_record = registry.register("shop.Count", record({"name": "count", "type": "long"}))
+    write(registry, "small", [(None, struct.pack(">q", 5)), (None, framed(by_record, LARGE))])
+    assert values(registry, "small") == [PLAIN, PLAIN]
+    done = subprocess.run([registry.admin.binary, "consume", "totals", "-e", "--search", "needle", "-b", registry.cluster.bootstrap()],
+                          capture_output=True, text=True, timeout=PATIENCE, check=True)
+    assert "decoded" not in done.stderr
+
+
+@pytest.mark.parametrize(("topic", "subject"), [("by-topic", "by-topic-value"), ("by-record", "shop.Short"), ("by-both", "by-both-shop.Short")])
+def test_a_value_of_eight_bytes_decodes_under_each_naming_strategy(registry, topic, subject):
+    field = topic.replace("-", "_")
+    schema = record({"name": field, "type": "long"})
+    schema_id = registry.register(f"also-{topic}-value", schema)
+    assert registry.register(subject, schema) == schema_id
+    write(registry, topic, [(None, framed(schema_id, LARGE))] * 2)
+    assert values(registry, topic) == [{field: 8193}] * 2
+
+
+def test_a_copied_value_of_eight_bytes_decodes_after_one_of_another_length(registry):
+    schema_id = registry.register("original-value", record({"name": "copied", "type": "long"}))
+    write(registry, "copy", [(None, framed(schema_id, payload)) for payload in (SMALL, LARGE)])
+    assert values(registry, "copy") == [{"copied": 1}, {"copied": 8193}]
+
+
 def test_a_schema_that_is_registered_during_a_read(registry):
     next_id = registry.register("earlier-value", record(name="Earlier")) + 1
     write(registry, "followed", [(framed(next_id, LARGE), framed(next_id, SMALL))])
@@ -74,3 +110,5 @@ def test_long_json_numbers_keep_their_digits(registry):
     write(registry, "exact", [(None, framed(registry.register("exact-value", {"type": "object"}, "JSON"), text.encode()))])
     assert registry.admin("consume", "exact", "-e", "--decode") == text + "\n"
     assert registry.admin("consume", "exact", "-e", "--decode", "-o", "json").endswith(f'"value_decoded":{text}}}\n')
+    for condition, found in ("id = 12345678901234567890", text + "\n"), ("id = 12345678901234567891", ""), ("share = 0.12345678901234567891", ""):
+        assert registry.admin("consume", "exact", "-e", "--decode", "--match", "field", "--search", condition) == found

@@ -19,6 +19,7 @@ struct entry {
     struct sch_schema *schema;
     char *why;
     bool is_denied;
+    json_t *subjects;
     uint64_t generation; /* the catalog's generation when this entry was loaded */
     uint64_t retry_ms;   /* when an entry without a schema is looked up again */
 };
@@ -28,9 +29,10 @@ struct gap {
     int32_t first, last;
 };
 
-struct key_subject {
+struct topic_subject {
     char *topic;
-    struct kb_map ids; /* the set of schema ids in the subject TOPIC-key */
+    bool key;
+    struct kb_map ids; /* the set of schema ids in the subject TOPIC-key or TOPIC-value */
     char *why;         /* why the last lookup failed, or NULL */
     uint64_t generation;
 };
@@ -45,7 +47,7 @@ struct cli_catalog {
     struct entry entries[ENTRIES_MAX]; /* the most recently used first */
     struct gap gaps[GAPS_MAX];         /* the unused ids found in the current generation */
     size_t gaps_count;
-    struct key_subject *subjects;
+    struct topic_subject *subjects;
     size_t subjects_count, subjects_capacity;
     char *outage;
     uint64_t outage_until_ms;
@@ -56,6 +58,7 @@ static void release_entry(struct entry *e)
 {
     (void)sch_free(e->schema);
     (void)kb_free(e->why);
+    json_decref(e->subjects);
 }
 
 struct cli_catalog *cli_catalog_new(const struct cli_args *args, int64_t patience_ms)
@@ -126,6 +129,17 @@ static bool is_unused(const struct cli_catalog *c, int32_t id)
     return false;
 }
 
+/* A new array, or NULL. */
+static json_t *load_subjects(struct cli_registry *r, int32_t id)
+{
+    const Kvorum__RegistryResponse *found = cli_registry_find(
+        r, (struct cli_schema_filter){.id = id, .deleted = true, .unconfirmed = true});
+    json_t *names = found != NULL ? json_array() : NULL;
+    for (size_t i = 0; found != NULL && i < found->n_schemas; i++)
+        (void)json_array_append_new(names, cli_text_json(found->schemas[i]->subject));
+    return names;
+}
+
 static struct entry load(struct cli_catalog *c, struct cli_schema_name name)
 {
     CLI_GAPS_EXCUSED; /* the entry has the error */
@@ -139,6 +153,10 @@ static struct entry load(struct cli_catalog *c, struct cli_schema_name name)
         e.schema = cli_registry_load(&r, filter, &stored);
     if (stored != NULL)
         e.id = stored->id;
+    if (stored != NULL && name.with_subjects)
+        e.subjects = load_subjects(&r, e.id);
+    if (name.with_subjects && e.subjects == NULL)
+        e.schema = sch_free(e.schema);
     if (e.schema == NULL && r.code != KC_REGISTRY_NO_SCHEMA)
         e.why = kb_strdup(r.message);
     /* The user is warned of an ambiguous schema, because a record does not show how its producer
@@ -174,34 +192,34 @@ struct cli_catalog_entry cli_catalog_find(struct cli_catalog *c, struct cli_sche
     while (i < ENTRIES_MAX - 1 && !is_same(c->entries[i].name, name))
         i++;
     struct entry e = c->entries[i];
-    if (!is_same(e.name, name) || !is_current(c, &e)) {
+    if (!is_same(e.name, name) || !is_current(c, &e) || name.with_subjects > e.name.with_subjects) {
         release_entry(&e);
         e = load(c, name);
     }
     memmove(c->entries + 1, c->entries, i * sizeof(e));
     c->entries[0] = e;
-    return (struct cli_catalog_entry){e.id, e.schema, e.why, e.is_denied};
+    return (struct cli_catalog_entry){e.id, e.schema, e.why, e.is_denied, c->is_absent, e.subjects};
 }
 
-/* ---- the subjects of keys ---- */
+/* ---- the subjects of topics ---- */
 
-static struct key_subject *subject_of(struct cli_catalog *c, const char *topic)
+static struct topic_subject *subject_of(struct cli_catalog *c, const char *topic, bool key)
 {
     for (size_t i = 0; i < c->subjects_count; i++) {
-        if (strcmp(c->subjects[i].topic, topic) == 0)
+        if (c->subjects[i].key == key && strcmp(c->subjects[i].topic, topic) == 0)
             return &c->subjects[i];
     }
     kb_array_reserve(c->subjects, c->subjects_count, c->subjects_capacity);
-    c->subjects[c->subjects_count] = (struct key_subject){.topic = kb_strdup(topic)};
+    c->subjects[c->subjects_count] = (struct topic_subject){.topic = kb_strdup(topic), .key = key};
     return &c->subjects[c->subjects_count++];
 }
 
-static void load_subject(struct cli_catalog *c, struct key_subject *s)
+static void load_subject(struct cli_catalog *c, struct topic_subject *s)
 {
     CLI_GAPS_EXCUSED; /* the subject has the error */
     struct kb_arena arena;
     struct cli_registry r;
-    char *name = kb_asprintf("%s-key", s->topic);
+    char *name = kb_asprintf("%s-%s", s->topic, s->key ? "key" : "value");
     const struct cli_schema_filter filter = {
         .subject = name, .deleted = true, .may_be_empty = true, .unconfirmed = true};
     const Kvorum__RegistryResponse *found = begin_lookup(c, &arena, &r)
@@ -216,15 +234,15 @@ static void load_subject(struct cli_catalog *c, struct key_subject *s)
     (void)kb_free(name);
 }
 
-static bool has_id(const struct key_subject *s, int32_t id)
+static bool has_id(const struct topic_subject *s, int32_t id)
 {
     return id == 0 ? s->ids.count > 0 : kb_map_get(&s->ids, (uint32_t)id) != NULL;
 }
 
-bool cli_catalog_is_key_id(struct cli_catalog *c, const char *topic, int32_t id,
+bool cli_catalog_topic_has(struct cli_catalog *c, const char *topic, bool key, int32_t id,
                            const char **ret_why)
 {
-    struct key_subject *s = subject_of(c, topic);
+    struct topic_subject *s = subject_of(c, topic, key);
     if (!has_id(s, id) && s->generation != c->generation)
         load_subject(c, s);
     *ret_why = has_id(s, id) || c->is_absent ? NULL : s->why;

@@ -15,6 +15,7 @@ struct cli_schema_name {
     int32_t id;
     bool has_guid;
     struct kb_uuid guid;
+    bool with_subjects; /* for a lookup by id: list the subjects that have the schema */
 };
 
 /* The result of a lookup. Its pointers are borrowed, and valid until the next call to the
@@ -24,7 +25,9 @@ struct cli_catalog_entry {
     const struct sch_schema *schema; /* NULL if the schema could not be loaded */
     /* Why schema is NULL; NULL if the registry has no such schema. */
     const char *why;
-    bool is_denied; /* the user may read none of the schema's subjects */
+    bool is_denied;         /* the user may read none of the schema's subjects */
+    bool is_absent;         /* the cluster has no registry */
+    const json_t *subjects; /* an array of names, with a schema and with_subjects */
 };
 
 /* Borrows args. A lookup blocks for up to patience_ms. After a lookup has timed out, the catalog
@@ -37,10 +40,10 @@ struct cli_catalog *cli_catalog_free(struct cli_catalog *c);
 void cli_catalog_expire(struct cli_catalog *c);
 
 struct cli_catalog_entry cli_catalog_find(struct cli_catalog *c, struct cli_schema_name name);
-/* Whether the subject TOPIC-key has this schema id, also in a soft-deleted version. With id 0,
- * whether the subject has any schema. If the lookup fails, *ret_why has the reason, valid until the
- * next call to the catalog; otherwise it is NULL. */
-bool cli_catalog_is_key_id(struct cli_catalog *c, const char *topic, int32_t id,
+/* Whether the subject TOPIC-key, or TOPIC-value, has this schema id, also in a soft-deleted
+ * version. With id 0, whether the subject has any schema. If the lookup fails, *ret_why has the
+ * reason, valid until the next call to the catalog; otherwise it is NULL. */
+bool cli_catalog_topic_has(struct cli_catalog *c, const char *topic, bool key, int32_t id,
                            const char **ret_why);
 
 #endif

@@ -9,8 +9,9 @@ enum { MISFITS_MAX = 8, MISFIT_BYTES_MAX = 128 };
 
 struct cli_decoder {
     struct cli_catalog *catalog;
-    /* The set of schema ids that have decoded a key whose size is_ambiguous does not suspect. */
-    struct kb_map key_ids;
+    /* The sets of schema ids that have decoded a key, or a value, of a size beyond suspicion. */
+    struct kb_map key_ids, value_ids;
+    json_t *long_topics; /* the set of topics that have had a plain value of eight bytes */
     /* Indexed by the size of a key: the ids of other subjects' schemas that failed to decode a key
      * of that size. */
     struct {
@@ -23,6 +24,7 @@ struct cli_decoder *cli_decoder_new(const struct cli_args *args, int64_t patienc
 {
     struct cli_decoder *d = kb_new(struct cli_decoder);
     d->catalog = cli_catalog_new(args, patience_ms);
+    d->long_topics = json_object();
     return d;
 }
 
@@ -32,6 +34,8 @@ struct cli_decoder *cli_decoder_free(struct cli_decoder *d)
         return NULL;
     (void)cli_catalog_free(d->catalog);
     kb_map_release(&d->key_ids);
+    kb_map_release(&d->value_ids);
+    json_decref(d->long_topics);
     return kb_free(d);
 }
 
@@ -137,7 +141,8 @@ static struct cli_decoded try_key(struct cli_decoder *d, const char *topic,
 {
     const char *why = NULL;
     struct cli_catalog_entry e = cli_catalog_find(d->catalog, name);
-    if (e.schema == NULL && e.why == NULL && !cli_catalog_is_key_id(d->catalog, topic, 0, &why))
+    if (e.schema == NULL && e.why == NULL &&
+        !cli_catalog_topic_has(d->catalog, topic, true, 0, &why))
         return (struct cli_decoded){0};
     struct cli_decoded decoded = decode_framed(name, e, bytes);
     if (decoded.value != NULL) {
@@ -145,7 +150,7 @@ static struct cli_decoded try_key(struct cli_decoder *d, const char *topic,
         return decoded;
     }
     if ((e.schema == NULL && !e.is_denied) ||
-        cli_catalog_is_key_id(d->catalog, topic, name.id, &why))
+        cli_catalog_topic_has(d->catalog, topic, true, name.id, &why))
         return decoded;
     note_misfit(d, bytes.size, name.id);
     if (e.is_denied)
@@ -161,9 +166,64 @@ static struct cli_decoded decode_key(struct cli_decoder *d, const char *topic,
     bool is_used = kb_map_get(&d->key_ids, (uint32_t)name.id) != NULL;
     if (!is_used && !is_ambiguous(d, bytes.size))
         return try_key(d, topic, name, bytes);
-    if (is_used || cli_catalog_is_key_id(d->catalog, topic, name.id, &why))
+    if (is_used || cli_catalog_topic_has(d->catalog, topic, true, name.id, &why))
         return decode_framed(name, cli_catalog_find(d->catalog, name), bytes);
     return (struct cli_decoded){.why = why != NULL ? load_failure(name, why) : NULL};
+}
+
+/* ---- values ---- */
+
+/* Whether a subject is named by its record, as RECORD or TOPIC-RECORD. The name of a record has no
+ * hyphen. */
+static bool has_record_subject(const json_t *subjects, const char *topic)
+{
+    for (size_t i = 0; i < json_array_size(subjects); i++) {
+        const char *name = json_string_value(json_array_get(subjects, i));
+        const char *hyphen = name != NULL ? strrchr(name, '-') : NULL;
+        if (hyphen == NULL ||
+            (strcmp(hyphen, "-key") != 0 &&
+             kb_view_equal(kb_view_of(name, (size_t)(hyphen - name)), kb_view_str(topic))))
+            return true;
+    }
+    return false;
+}
+
+/* Decodes a value that may be a Java Long, if the registry ties its schema to the topic. A subject
+ * RECORD may belong to any topic, so records' names count only until the topic has shown a Long. */
+static struct cli_decoded try_long_value(struct cli_decoder *d, const char *topic,
+                                         struct cli_schema_name name, struct kb_view bytes)
+{
+    const char *why = NULL;
+    if (cli_catalog_topic_has(d->catalog, topic, false, 0, &why))
+        return decode_framed(name, cli_catalog_find(d->catalog, name), bytes);
+    if (json_object_get(d->long_topics, topic) != NULL)
+        return (struct cli_decoded){0};
+    name.with_subjects = true;
+    struct cli_catalog_entry e = cli_catalog_find(d->catalog, name);
+    struct cli_decoded decoded = decode_framed(name, e, bytes);
+    if (decoded.value != NULL ? has_record_subject(e.subjects, topic)
+                              : e.why != NULL && !e.is_absent)
+        return decoded;
+    cli_decoded_release(&decoded);
+    return (struct cli_decoded){0};
+}
+
+static struct cli_decoded decode_value(struct cli_decoder *d, const char *topic,
+                                       struct kb_view bytes)
+{
+    struct cli_schema_name name = {0};
+    struct cli_decoded decoded = {0};
+    const bool has_id = sch_record_id(bytes, &name.id) && name.id > 0;
+    const bool may_be_long = bytes.size == sizeof(int64_t);
+    if (has_id && may_be_long && kb_map_get(&d->value_ids, (uint32_t)name.id) == NULL)
+        decoded = try_long_value(d, topic, name, bytes);
+    else if (has_id)
+        decoded = decode_framed(name, cli_catalog_find(d->catalog, name), bytes);
+    if (decoded.value != NULL && !may_be_long)
+        (void)kb_map_put(&d->value_ids, (uint32_t)name.id, d);
+    if (decoded.id == 0 && may_be_long)
+        (void)json_object_set_new_nocheck(d->long_topics, topic, json_true());
+    return decoded;
 }
 
 struct cli_decoded cli_decode(struct cli_decoder *d, const char *topic,
@@ -174,11 +234,11 @@ struct cli_decoded cli_decode(struct cli_decoder *d, const char *topic,
     struct cli_schema_name name = {0};
     if (bytes.data != NULL && header.data != NULL)
         return decode_by_header(d, kw_bytes_view(header), kw_bytes_view(bytes));
+    if (!key)
+        return decode_value(d, topic, kw_bytes_view(bytes));
     if (!sch_record_id(kw_bytes_view(bytes), &name.id) || name.id <= 0)
         return (struct cli_decoded){0};
-    if (key)
-        return decode_key(d, topic, name, kw_bytes_view(bytes));
-    return decode_framed(name, cli_catalog_find(d->catalog, name), kw_bytes_view(bytes));
+    return decode_key(d, topic, name, kw_bytes_view(bytes));
 }
 
 /* ---- results ---- */

@@ -2,8 +2,8 @@
 #define CLI_REGISTRY_DECODER_H
 
 /* Decodes keys and values that start with a schema id, or have its id or GUID in a header. Java's
- * Long keys, also with a window's time behind them, start like an id too; decoder.c has the rules
- * that tell them apart. One decoder serves one read. */
+ * Long keys and values, and keys with a window's time behind them, start like an id too; decoder.c
+ * has the rules that tell them apart. One decoder serves one read. */
 
 #include "broker/admin/util/util.h"
 #include "proto/kafka/batch.h"

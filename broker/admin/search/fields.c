@@ -5,8 +5,9 @@
 #include <sys/param.h>
 
 #include "broker/admin/search/match.h"
+#include "broker/schema/numbers.h"
 
-enum { CONDITIONS_MAX = 16, NUMBER_BYTES_MAX = 40 };
+enum { CONDITIONS_MAX = 16 };
 
 /* An operator is the set of outcomes that it accepts. */
 enum { LESS = 1, SAME = 2, GREATER = 4, UNORDERED = 8, CONTAINS = 16, PRESENT = 32 };
@@ -17,7 +18,7 @@ struct condition {
     json_t *text;
     bool quoted; /* so it stands only for a string */
     bool is_number;
-    long double number; /* holds every 64-bit integer */
+    double number; /* the text, rounded */
     struct cli_match *part;
 };
 
@@ -26,18 +27,16 @@ struct cli_fields {
     size_t count;
 };
 
-/* Protobuf's 64-bit integers and Avro's decimals are strings. Longer integers stay text, so that
- * two ids never become equal by rounding. */
-static bool number_of(const json_t *string, long double *ret)
+/* Protobuf's 64-bit integers and Avro's decimals are strings. */
+static bool number_of(const json_t *string, double *ret)
 {
     const char *text = json_string_value(string);
     size_t size = json_string_length(string);
     char *end = NULL;
-    if (size == 0 || size > NUMBER_BYTES_MAX || strspn(text, "0123456789+-.eE") != size)
+    if (size == 0 || strspn(text, "0123456789+-.eE") != size)
         return false;
-    bool whole = strpbrk(text, ".eE") == NULL;
-    *ret = whole ? strtold(text, &end) : (long double)strtod(text, &end);
-    return *end == '\0' && (!whole || (*ret < 0x1p64L && *ret > -0x1p64L));
+    *ret = strtod(text, &end);
+    return *end == '\0';
 }
 
 /* ---- parsing ---- */
@@ -174,13 +173,13 @@ static int order(long double a, long double b)
 static int compare(const json_t *value, const struct condition *c)
 {
     const char *text = json_string_value(c->text);
-    long double number = 0;
-    if (c->is_number && json_is_integer(value))
-        return order((long double)json_integer_value(value), c->number);
-    if (c->is_number && json_is_real(value))
-        return order((long double)json_real_value(value), (long double)(double)c->number);
+    double number = json_number_value(value);
+    if (c->is_number && !json_is_number(value) && !number_of(value, &number))
+        return UNORDERED;
+    /* Rounding keeps the order of two numbers, but may make them equal. */
     if (c->is_number)
-        return number_of(value, &number) ? order(number, c->number) : UNORDERED;
+        return number != c->number ? order(number, c->number)
+                                   : order(sch_number_compare(value, c->text), 0);
     if (json_is_string(value)) {
         size_t size = json_string_length(value);
         int sign = memcmp(json_string_value(value), text, MIN(size, strlen(text)));

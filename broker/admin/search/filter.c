@@ -2,6 +2,7 @@
 
 #include "broker/admin/search/fields.h"
 #include "broker/admin/search/match.h"
+#include "broker/schema/numbers.h"
 
 /* Limits the size of a value that is parsed as JSON, because the parsed tree takes many times that
  * memory. */
@@ -52,17 +53,19 @@ struct cli_filter *cli_filter_free(struct cli_filter *f)
     return kb_free(f);
 }
 
-/* What is not JSON has no fields, which is no failure. */
-static struct cli_decoded parse_json(struct kw_bytes bytes)
+/* What is not JSON has no fields, which is a failure only if it begins like an object. Numbers that
+ * would be rounded become strings, which conditions compare exactly. */
+static struct cli_decoded parse_json(struct cli_filter *f, struct kb_view text)
 {
-    const char *text = (const char *)bytes.data;
     json_error_t error;
-    if (bytes.size > JSON_BYTES_MAX)
-        return (struct cli_decoded){.why = kb_strdup("a filter reads at most 2 MiB of JSON")};
-    json_t *value = json_loadb(text, (size_t)bytes.size, JSON_ALLOW_NUL, &error);
-    if (value == NULL && json_error_code(&error) == json_error_numeric_overflow)
-        value = json_loadb(text, (size_t)bytes.size, JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL,
-                           NULL);
+    if (text.size > 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
+        text = kb_view_of(text.data + 3, text.size - 3);
+    f->text.size = 0;
+    if (sch_quote_inexact(text, &f->text))
+        text = kb_view_of(f->text.data, f->text.size);
+    json_t *value = json_loadb((const char *)text.data, text.size, JSON_ALLOW_NUL, &error);
+    if (value == NULL && text.size > 2 && memcmp(text.data, "{\"", 2) == 0)
+        return (struct cli_decoded){.why = kb_asprintf("invalid JSON at byte %d", error.position)};
     return (struct cli_decoded){.value = value};
 }
 
@@ -80,8 +83,13 @@ static bool field_passes(struct cli_filter *f, const char *topic, const struct k
 {
     struct kw_bytes bytes = key ? record->key : record->value;
     struct cli_decoded d = cli_decode(f->decoder, topic, record, key);
-    if (d.id == 0 && d.why == NULL && f->fields != NULL && bytes.size > 0)
-        d = parse_json(bytes);
+    const bool is_plain = d.id == 0 && d.why == NULL && bytes.size > 0;
+    if (f->fields != NULL && is_plain && bytes.size > JSON_BYTES_MAX) {
+        d.why = kb_strdup("a filter reads at most 2 MiB of JSON");
+    } else if (f->fields != NULL && (is_plain || (d.value != NULL && d.json.size > 0))) {
+        cli_decoded_release(&d); /* a JSON Schema's value may be rounded */
+        d = parse_json(f, is_plain ? kw_bytes_view(bytes) : d.json);
+    }
     bool passes = d.value != NULL && value_passes(f, &d);
     if (d.why != NULL) {
         *failed = true;

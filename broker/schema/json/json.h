@@ -15,6 +15,9 @@ struct js_schema {
     struct kb_map targets; /* where its $ref leads */
     struct kb_map aliases; /* the same, if nothing but the $ref counts */
     struct kb_map values;  /* what its enum and const allow, by sch_js_key */
+    /* By the address of a number that is rounded: a string of its digits. */
+    struct kb_map digits;
+    struct kb_map record_digits; /* only in the copy of the schema that validates a record */
 };
 
 enum {
@@ -43,6 +46,7 @@ extern const struct js_limit sch_js_limits[]; /* ends with a NULL keyword */
 struct js_bound {
     long double value;
     bool exclusive;
+    const json_t *number; /* in the schema; NULL for a default */
 };
 
 /* Keywords, in the spellings of all drafts. */

@@ -83,11 +83,13 @@ struct js_bound sch_js_bound(const json_t *node, const struct js_limit *limit)
 {
     const json_t *closed = json_object_get(node, limit->keyword);
     const json_t *exclusive = json_object_get(node, limit->exclusive);
-    struct js_bound bound = {limit->sign < 0 && limit->types != JS_NUMBER ? 0 : INFINITY, false};
+    struct js_bound bound = {limit->sign < 0 && limit->types != JS_NUMBER ? 0 : INFINITY, false,
+                             NULL};
     if (json_is_number(closed))
-        bound = (struct js_bound){limit->sign * sch_js_number(closed), json_is_true(exclusive)};
+        bound = (struct js_bound){limit->sign * sch_js_number(closed), json_is_true(exclusive),
+                                  closed};
     if (json_is_number(exclusive) && limit->sign * sch_js_number(exclusive) <= bound.value)
-        bound = (struct js_bound){limit->sign * sch_js_number(exclusive), true};
+        bound = (struct js_bound){limit->sign * sch_js_number(exclusive), true, exclusive};
     return bound;
 }
 

@@ -1,5 +1,7 @@
 /* Checks a JSON Schema's keywords, and resolves each $ref among the given documents. */
 #include "broker/schema/json/json.h"
+#include "broker/schema/numbers.h"
+#include "proto/base/scoped.h"
 
 enum shape {
     ANYTHING,
@@ -382,11 +384,38 @@ static void check_used_refs(struct parser *p)
     (void)kb_free(pending);
 }
 
+/* NOLINTNEXTLINE(misc-no-recursion): sch_json_load has limited the depth */
+static void pair_digits(json_t *value, json_t *twin, struct kb_map *ret)
+{
+    if (json_is_real(value) && json_is_string(twin))
+        (void)kb_map_put(ret, (uintptr_t)value, twin);
+    for (size_t i = 0; i < json_array_size(value); i++)
+        pair_digits(json_array_get(value, i), json_array_get(twin, i), ret);
+    for (void *it = json_object_iter(value); it != NULL; it = json_object_iter_next(value, it))
+        pair_digits(json_object_iter_value(it), json_object_get(twin, json_object_iter_key(it)),
+                    ret);
+}
+
+/* Maps the rounded numbers of a loaded text to their digits. Returns a new value that owns those,
+ * or NULL. */
+static json_t *find_digits(json_t *value, struct kb_view text, struct kb_map *ret)
+{
+    KB_SCOPED_BUF quoted = {0};
+    if (value == NULL || !sch_quote_inexact(text, &quoted))
+        return NULL;
+    json_t *twin = json_loadb((const char *)quoted.data, quoted.size,
+                              JSON_DECODE_ANY | JSON_ALLOW_NUL, NULL);
+    pair_digits(value, twin, ret);
+    return twin;
+}
+
 static json_t *load(struct parser *p, struct kb_view text, struct scope scope,
                     struct kb_buf *compact)
 {
     json_t *root = sch_json_load(p->w, text, SCH_AS_SCHEMA, compact);
     (void)json_array_append_new(p->s->owned, root);
+    text = compact != NULL ? kb_view_of(compact->data, compact->size) : text; /* without comments */
+    (void)json_array_append_new(p->s->owned, find_digits(root, text, &p->s->digits));
     scope.resource = root;
     if (json_is_object(root) || json_is_boolean(root))
         (void)visit(p, root, scope);
@@ -431,6 +460,7 @@ static void destroy(void *schema)
     kb_map_release(&s->targets);
     kb_map_release(&s->aliases);
     kb_map_release(&s->values);
+    kb_map_release(&s->digits);
     (void)kb_free(s);
 }
 
@@ -456,9 +486,13 @@ static json_t *decode(struct sch_walk *w, const void *schema, struct kb_view in)
 static bool encode(struct sch_walk *w, const void *schema, const struct sch_input *input,
                    struct kb_buf *to)
 {
-    const struct js_schema *s = schema;
+    struct js_schema s = *(const struct js_schema *)schema;
+    json_t *digits = find_digits(input->value, input->text, &s.record_digits);
     kb_buf_append(to, input->text.data, input->text.size);
-    return sch_js_validate(w, s, s->root, input->value);
+    bool ok = sch_js_validate(w, &s, s.root, input->value);
+    kb_map_release(&s.record_digits);
+    json_decref(digits);
+    return ok;
 }
 
 const struct sch_format sch_json_schema = {

@@ -1,4 +1,5 @@
 #include "broker/schema/json/json.h"
+#include "broker/schema/numbers.h"
 
 /* Each level of a record may pass through several nodes. A comparison's depth counts too. */
 enum { NODE_DEPTH_MAX = 1200, NODE_COST_BYTES = 48 };
@@ -10,6 +11,14 @@ static long double measure(const json_t *value)
     for (size_t i = 0; i < text.size; i++)
         size += (text.data[i] & 0xc0) != 0x80;
     return json_is_number(value) ? sch_js_number(value) : size;
+}
+
+/* Negative, 0 or positive. Two numbers that are rounded alike may still differ in their digits. */
+static int compare_digits(const struct js_schema *s, const json_t *value, const json_t *bound)
+{
+    const json_t *a = kb_map_get(&s->record_digits, (uintptr_t)value);
+    const json_t *b = kb_map_get(&s->digits, (uintptr_t)bound);
+    return sch_number_compare(a != NULL ? a : value, b != NULL ? b : bound);
 }
 
 static bool check_value(struct sch_walk *w, const struct js_schema *s, const json_t *node,
@@ -35,7 +44,10 @@ static bool check_value(struct sch_walk *w, const struct js_schema *s, const jso
             continue;
         struct js_bound bound = sch_js_bound(node, limit);
         actual.value = limit->sign * size;
-        if (!sch_js_within(actual, bound))
+        int excess = json_is_number(value) && bound.number != NULL && actual.value == bound.value
+                         ? limit->sign * compare_digits(s, value, bound.number)
+                         : 0;
+        if (excess != 0 ? excess > 0 : !sch_js_within(actual, bound))
             return sch_fail(w, "the value breaks \"%s\": %.15Lg",
                             bound.exclusive ? limit->exclusive : limit->keyword,
                             limit->sign * bound.value);

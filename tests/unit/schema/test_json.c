@@ -106,6 +106,13 @@ START_TEST(encode__validates)
     encodes("{'items':{'multipleOf':0.01}}", "[ 19.90 ]\r\n", "5b31392e39305d");
     validates(CLOSED(""), "{'a':1}", "a: the schema allows no value here");
     validates(NULLABLE(OPEN("'a':{'minimum':1}")), "{'a':0}", "a: the value breaks 'minimum': 1");
+    validates("{'maximum':18446744073709551615}", "18446744073709551615", NULL);
+    validates("{'maximum':18446744073709551615}", "18446744073709551616", "breaks 'maximum'");
+    validates("{'exclusiveMaximum':18446744073709551616}", "18446744073709551615", NULL);
+    validates("{'exclusiveMaximum':18446744073709551616}", "1.8446744073709551616e19", "breaks");
+    validates("{'items':{'minimum':-9223372036854775808}}", "[0,-9223372036854775809]", "breaks");
+    validates("{'minimum':0.1}", "0.09999999999999999999999", "breaks 'minimum'");
+    validates("{'minimum':0.1,'maximum':1e-1}", "0.100", NULL);
     validates("{'pattern':'('}", "'a'", "the pattern '(' is invalid");
     validates("{'pattern':'^[\\\\w-.][+-\\\\d]\\\\d-[a-c]$'}", "'--1-b'", NULL);
     validates("{}", "1 2", "invalid JSON");
