@@ -3,6 +3,7 @@
 #include "broker/admin/report/group.h"
 #include "broker/cli/cmd/trash.h"
 #include "proto/base/scoped.h"
+#include "proto/cluster/registry.h"
 
 enum {
     OFFSETS_BY_NAME_CAP = 9,
@@ -87,6 +88,9 @@ static const char *what_else_is_lost(const char *topic)
     if (strcmp(topic, "__share_group_state") == 0)
         return "All share groups lose their positions and acknowledgements, so records are skipped "
                "or delivered again.";
+    if (strcmp(topic, KC_REGISTRY_TOPIC) == 0)
+        return "The schema registry loses all its schemas, so applications can no longer encode or "
+               "decode the records of any topic that uses them.";
     return NULL;
 }
 

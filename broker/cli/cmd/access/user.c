@@ -4,11 +4,14 @@
 #include <openssl/rand.h>
 #include <unistd.h>
 
+#include "broker/admin/client/security.h"
 #include "broker/admin/report/floor.h"
+#include "broker/cli/cmd/access/acl_requests.h"
 #include "broker/cli/cmd/access/client.h"
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/util/files.h"
 #include "proto/base/assert.h"
+#include "proto/cluster/field.h"
 
 int cli_users_describe(struct cli_client *c, struct kb_arena *arena, const char *const *names,
                        size_t count, const struct kw_describe_user_scram_credentials_response **ret)
@@ -274,6 +277,38 @@ static int delete_and_disconnect(struct cli_client *c, struct kb_arena *arena,
     return r;
 }
 
+/* Whoever deletes another user is an administrator, and remains one. So only the deletion of the
+ * caller's own login can leave the cluster without any. */
+static int keep_an_administrator(struct cli_client *c, struct kb_arena *arena, const char *user)
+{
+    const char *mechanism = cli_security_get(c->args->security, "sasl.mechanism");
+    const struct kw_describe_user_scram_credentials_response *all = NULL;
+    Kvorum__AclCheckRequest check = KVORUM__ACL_CHECK_REQUEST__INIT;
+    if (!kw_str_is(kw_str_of(cli_security_user(c->args->security)), user) ||
+        (mechanism != NULL && !ks_is_scram(ks_mechanism_find(kb_view_str(mechanism)))))
+        return CLI_OK;
+    KC_SET(&check, operation, KW_ACL_ALTER);
+    KC_SET(&check, resource_type, KW_ACL_CLUSTER);
+    check.resource_name = kc_str("kafka-cluster");
+    int r = cli_users_describe(c, arena, NULL, 0, &all);
+    for (int32_t i = 0; r == CLI_OK && i < all->results_count; i++) {
+        struct cli_request call = {.node_id = CLI_ANY_NODE, .message = &check.base};
+        if (kw_str_is(all->results[i].user, user))
+            continue;
+        check.principal =
+            kc_str(kb_arena_printf(arena, "User:%.*s", CLI_STR(all->results[i].user)));
+        r = cli_admin(c, arena, "cannot look for another administrator", &call);
+        if (r == CLI_OK && ((const Kvorum__AclCheckResponse *)call.response)->allowed)
+            return CLI_OK;
+    }
+    if (r == CLI_OK)
+        cli_error("user %s is your own login, and no other SCRAM user may manage users and ACLs; "
+                  "nothing was changed. Log in as another administrator to delete it, or first "
+                  "make one: kvorum acl allow User:NAME all cluster",
+                  user);
+    return r == CLI_OK ? CLI_FAILED : r;
+}
+
 static int remove_user(struct cli_client *c, struct kb_arena *arena)
 {
     struct kw_alter_user_scram_credentials_request_deletion deletions[CLI_SCRAM_MECHANISMS];
@@ -287,6 +322,8 @@ static int remove_user(struct cli_client *c, struct kb_arena *arena)
         cli_error("--disconnect needs a Kvorum cluster; nothing was changed");
         return CLI_FAILED;
     }
+    if (is_kvorum)
+        r = keep_an_administrator(c, arena, user);
     if (r == CLI_OK && c->args->dry_run)
         return cli_would(c->args, NULL, "delete user %s%s", user,
                          disconnects ? ", and close its connections" : "");
