@@ -1,5 +1,6 @@
 #include "broker/admin/report/bucket.h"
 
+#include "broker/admin/report/conditions.h"
 #include "proto/base/scoped.h"
 
 enum {
@@ -11,6 +12,7 @@ struct totals {
     const char *name; /* NULL: there is no bucket */
     size_t brokers, failing;
     bool tiering;
+    bool is_outdated; /* so `backups` is empty */
     uint64_t partitions, remote_bytes, lag_bytes, lag_ms;
     uint64_t interval_ms; /* of the broker that coordinates backups */
     const Kvorum__StatusBackups *backups;
@@ -19,7 +21,8 @@ struct totals {
 static struct totals totals_of(const struct cli_cluster *c)
 {
     static const Kvorum__StatusBackups none = KVORUM__STATUS_BACKUPS__INIT;
-    struct totals sum = {.backups = c->best->backups != NULL ? c->best->backups : &none};
+    struct totals sum = {.is_outdated = cli_cluster_is_outdated(c)};
+    sum.backups = c->best->backups != NULL && !sum.is_outdated ? c->best->backups : &none;
     for (size_t i = 0; i < c->nodes_count; i++) {
         const Kvorum__StatusResponse *s = c->nodes[i].status;
         if (s == NULL || s->bucket == NULL || s->bucket->name == NULL)
@@ -77,7 +80,7 @@ static const char *state_of(const struct totals *sum)
 {
     if (sum->failing > 0)
         return "failing";
-    return sum->backups->damaged_objects > 0 ? "damaged" : "ok";
+    return sum->is_outdated ? "unknown" : sum->backups->damaged_objects > 0 ? "damaged" : "ok";
 }
 
 json_t *cli_bucket_json(const struct cli_cluster *c)
@@ -106,7 +109,7 @@ static void describe_bucket(const struct totals *sum, struct kb_buf *ret)
         kb_buf_printf(ret, ": %u DAMAGED object%s", sum->backups->damaged_objects,
                       sum->backups->damaged_objects == 1 ? "" : "s");
     else
-        kb_buf_append_str(ret, ": OK");
+        kb_buf_append_str(ret, sum->is_outdated ? ": unknown" : ": OK");
     if (sum->backups->has_scrub_age_ms)
         kb_buf_printf(ret, " · scrubbed %s ago",
                       CLI_DURATION_TEXT((int64_t)sum->backups->scrub_age_ms));
@@ -128,7 +131,7 @@ static void describe_backups(const struct totals *sum, struct kb_buf *ret)
                       CLI_DURATION_TEXT((int64_t)b->last_age_ms), b->last_sequence,
                       CLI_BYTES_TEXT(b->last_bytes));
     else
-        kb_buf_append_str(ret, "last backup: none");
+        kb_buf_printf(ret, "last backup: %s", sum->is_outdated ? "unknown" : "none");
     if (sum->interval_ms > 0)
         kb_buf_printf(ret, " · every %s", CLI_DURATION_TEXT((int64_t)sum->interval_ms));
     if (b->has_running_sequence)

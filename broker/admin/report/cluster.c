@@ -2,10 +2,11 @@
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "broker/admin/report/bucket.h"
 #include "broker/admin/report/client_text.h"
-#include "broker/admin/report/cluster.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/directories.h"
 #include "broker/admin/report/floor.h"
 #include "broker/admin/report/mirrors.h"
@@ -18,6 +19,7 @@ enum {
     ARENA_BYTES = 512 << 20,
     NODES_MAX = 512,
     NOTICE_MS = 100, /* in which the others notice that a process has ended */
+    JOIN_MS = 3000,  /* in which nodes that start together elect a controller and catch up */
 };
 
 /* ---- asking -----------------------------------------------------------------------------------
@@ -371,17 +373,20 @@ int cli_cluster_await(const struct cli_args *args, bool with_mirrors, uint64_t d
                       struct cli_cluster *ret)
 {
     const uint64_t round_ms = cli_security_node_timeout_ms(args->security);
+    const uint64_t joined_ms = MIN(deadline_ms, cli_now_ms() + JOIN_MS);
     struct cli_args round = *args;
     round.quiet = true;
     for (;;) {
         const uint64_t began_ms = cli_now_ms();
         *ret = (struct cli_cluster){.nodes_only = true, .with_mirrors = with_mirrors};
         int r = cli_cluster_gather(&round, false, ret);
-        if ((r == CLI_OK && !ret->mirrors_missing) || !round.quiet)
+        const bool may_join = cli_cluster_is_outdated(ret) && cli_now_ms() < joined_ms;
+        if ((r == CLI_OK && !ret->mirrors_missing && !may_join) || !round.quiet)
             return r;
         cli_cluster_release(ret);
-        round.quiet = cli_now_ms() - began_ms >= round_ms &&
-                      cli_now_ms() + 2 * round_ms < deadline_ms;
+        (void)poll(NULL, 0, may_join ? NOTICE_MS : 0);
+        round.quiet = may_join || (cli_now_ms() - began_ms >= round_ms &&
+                                   cli_now_ms() + 2 * round_ms < deadline_ms);
     }
 }
 

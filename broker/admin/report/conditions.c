@@ -1,5 +1,16 @@
 #include "broker/admin/report/conditions.h"
 
+bool cli_cluster_is_outdated(const struct cli_cluster *c)
+{
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        if (s != NULL && (s->in_office ||
+                          (strcmp(s->state, "starting") != 0 && strcmp(s->state, "joining") != 0)))
+            return false;
+    }
+    return c->best != NULL && c->best->cluster_id != NULL;
+}
+
 const char *cli_node_condition(const struct cli_node *n)
 {
     const char *state = cli_node_state(n);
@@ -13,6 +24,11 @@ const char *cli_node_condition(const struct cli_node *n)
 size_t cli_node_in_sync(const struct cli_node *n)
 {
     return cli_node_is_up(n) ? n->in_isr : 0;
+}
+
+size_t cli_node_leading(const struct cli_node *n)
+{
+    return cli_node_is_in_service(n) ? n->leaders : 0;
 }
 
 size_t cli_spare_voters(const struct cli_cluster *c)

@@ -8,10 +8,20 @@
 
 #include "broker/admin/report/cluster.h"
 
+/* Whether no node that responded has caught up with a controller since its start, which it
+ * has once it is past the state "joining". Until then it has replayed only a part of its metadata
+ * log, so what it says of partitions, mirrors and backups may be of any age. */
+bool cli_cluster_is_outdated(const struct cli_cluster *c);
+#define CLI_OUTDATED_TEXT                                                                          \
+    "no node that responded has caught up with a controller since its start, so the partitions, "  \
+    "mirrors and backups are unknown"
+
 /* Returns the text of cli_node_state, or for a running node "out of reach" or "catching up". */
 const char *cli_node_condition(const struct cli_node *n);
 /* The number of the node's replicas that are in an ISR; 0 while the node is down. */
 size_t cli_node_in_sync(const struct cli_node *n);
+/* The number of partitions that the node leads; 0 while it is out of service. */
+size_t cli_node_leading(const struct cli_node *n);
 /* How many more voters can fail before the metadata stops changing. */
 size_t cli_spare_voters(const struct cli_cluster *c);
 

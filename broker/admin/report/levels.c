@@ -1,5 +1,6 @@
 #include "broker/admin/report/levels.h"
 
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/floor.h"
 #include "proto/base/scoped.h"
 
@@ -142,6 +143,10 @@ void cli_features_print_pending(const struct cli_cluster *c, FILE *out)
 
 int cli_need_member(const struct cli_cluster *c, const char *what)
 {
+    if (cli_cluster_is_outdated(c)) {
+        cli_error("%s: " CLI_OUTDATED_TEXT ". See: kvorum status", what);
+        return CLI_TIMEOUT;
+    }
     if (c->best->cluster_id != NULL)
         return CLI_OK;
     cli_error("%s: no node that responded is part of a cluster. See: kvorum status", what);

@@ -3,6 +3,16 @@
 
 #include "broker/admin/report/mirrors.h"
 
+enum { RECENT_MS = 5000, RECENT_WITHOUT_LAG_MS = 2000 };
+
+/* A leader learns the source's end only by fetching, which a throttle can delay for minutes. A lag
+ * of 0 invites a failover, so it expires when the leader no longer reports "caught up". */
+static bool has_old_end(const Kvorum__MirrorPartitionStatus *p)
+{
+    return p->activity == CLI_FETCH_COPYING &&
+           p->source_age_ms >= (p->lag_records > 0 ? RECENT_MS : RECENT_WITHOUT_LAG_MS);
+}
+
 static void add_clamped(int64_t *sum, int64_t value)
 {
     if (value > 0)
@@ -37,9 +47,11 @@ void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionSt
     sum->partitions++;
     sum->halted += p->halt_reason != NULL;
     sum->retrying += is_retrying;
-    sum->stale += !p->sealed && (p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
-                                 (!p->has_lag_records && p->has_recorded_lag_records));
+    sum->stale += !p->sealed &&
+                  (p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
+                   (!p->has_lag_records && p->has_recorded_lag_records) || has_old_end(p));
     sum->size_bytes += p->size_bytes;
+    sum->unmeasured += !p->led;
     add_lag_bytes(sum, p);
     if (is_retrying && sum->error == NULL)
         sum->error = p->error;
@@ -221,6 +233,7 @@ json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)
                               p->unknown + p->stale == 0 ? json_integer(p->lag_records)
                                                          : json_null());
     (void)json_object_set_new(object, "min_lag_records", json_integer(p->lag_records));
+    (void)json_object_set_new(object, "size_known", json_boolean(p->unmeasured == 0));
     (void)json_object_set_new(
         object, "lag_bytes",
         cli_number_json(p->unknown + p->stale + p->unsized == 0, p->lag_bytes));

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "broker/admin/report/conditions.h"
 #include "proto/cluster/field.h"
 
 enum { PATIENCE_MS = 5000 };
@@ -108,14 +109,23 @@ static void merge_mirror(Kvorum__MirrorStatus *to, const Kvorum__MirrorStatus *f
         merge_topic(cli_mirror_topic(to, from->topics[i]->name), from->topics[i]);
 }
 
-/* A promotion leaves nothing behind, whatever a leader recorded before it. */
-static void clear_promoted_lag(const Kvorum__MirrorStatus *m)
+/* Adds what no leader reports. A promotion leaves nothing behind, whatever a leader recorded before
+ * it, and a partition without a leader is not being copied. */
+static void complete_mirror(struct cli_cluster *c, const Kvorum__MirrorStatus *m)
 {
     for (size_t i = 0; i < m->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
-        bool is_promoted = t->state == CLI_COPY_WRITABLE && !t->failed_over;
-        for (size_t k = 0; is_promoted && k < t->n_partitions; k++) {
-            KC_SET(t->partitions[k], recorded_lag_records, 0);
+        for (size_t k = 0; k < t->n_partitions; k++) {
+            Kvorum__MirrorPartitionStatus *p = t->partitions[k];
+            if (t->state == CLI_COPY_WRITABLE && !t->failed_over)
+                KC_SET(p, recorded_lag_records, 0);
+            if (t->state >= CLI_COPY_SEALING || p->led ||
+                cli_node_is_in_service(cli_cluster_node(c, p->leader)))
+                continue;
+            KC_SET(p, activity, CLI_FETCH_RETRYING);
+            p->error = kc_str(
+                kb_arena_printf(&c->arena_, "the copy of %s-%d has no leader. Check kvorum health",
+                                t->name, p->index));
         }
     }
 }
@@ -141,6 +151,9 @@ void cli_mirrors_gather(const struct cli_args *args, struct cli_cluster *c)
 {
     CLI_GAPS_EXCUSED; /* shown as mirrors_missing, or as partitions without a report */
     struct cli_calls calls = {.security = args->security};
+    c->mirrors_missing = cli_cluster_is_outdated(c);
+    if (c->mirrors_missing)
+        return;
     ask_brokers(c, &calls);
     cli_calls_run(&calls, cli_now_ms() + (uint64_t)MIN(args->timeout_ms, PATIENCE_MS), NULL, NULL);
     const Kvorum__MirrorResponse **got = kb_calloc(calls.count + 1, sizeof(void *));
@@ -158,7 +171,7 @@ void cli_mirrors_gather(const struct cli_args *args, struct cli_cluster *c)
             merge_mirror(find_mirror(c->mirrors, got[i]->mirrors[k]->name), got[i]->mirrors[k]);
     }
     for (size_t i = 0; c->mirrors != NULL && i < c->mirrors->n_mirrors; i++)
-        clear_promoted_lag(c->mirrors->mirrors[i]);
+        complete_mirror(c, c->mirrors->mirrors[i]);
     c->mirrors_missing = calls.count > 0 && c->mirrors == NULL;
     (void)kb_free(got);
     cli_calls_release(&calls);

@@ -19,7 +19,7 @@ enum { CLI_REVERSAL_NONE, CLI_REVERSAL_PREPARING, CLI_REVERSAL_RETIRED };
 /* The node's metadata has a mirror. */
 bool cli_node_has_mirrors(const Kvorum__StatusResponse *s);
 /* Ask the brokers that responded to cli_cluster_gather, and set c->mirrors. It stays NULL if none
- * has a mirror or none responds. Prints nothing. */
+ * has a mirror, none responds, or their metadata is outdated. Prints nothing. */
 void cli_mirrors_gather(const struct cli_args *args, struct cli_cluster *c);
 /* NULL if there is none. */
 const Kvorum__MirrorStatus *cli_mirror_find(const struct cli_cluster *c, const char *name);
@@ -43,6 +43,7 @@ struct cli_copy_progress {
     int64_t lag_ms;      /* the largest */
     int64_t offsets;     /* the number of offsets that the copy holds */
     uint64_t size_bytes;
+    size_t unmeasured; /* partitions that size_bytes lacks, because no leader has responded */
     int64_t lag_bytes; /* an estimate; meaningless unless unsized is 0 */
     size_t unsized;    /* partitions that lag, and whose size the source has not reported */
     const char *error; /* of the first that is retrying, or NULL */
@@ -71,8 +72,8 @@ const char *cli_copy_state(const Kvorum__MirrorStatus *m, const Kvorum__MirrorTo
                            const struct cli_copy_progress *p);
 /* Why it is retrying, or NULL. */
 const char *cli_mirror_error(const Kvorum__MirrorStatus *m);
-/* Adds "lag_records", "lag_bytes" and "lag_ms", which are null if unknown, and "min_lag_records" to
- * the object, and returns the object. */
+/* Adds "lag_records", "lag_bytes" and "lag_ms", which are null if unknown, and "min_lag_records"
+ * and "size_known" to the object, and returns the object. */
 json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p);
 /* A new object with the settings, the state and the totals. */
 json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m);

@@ -62,6 +62,10 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
                           (json_int_t)n->assigned, "host", n->host, "port", (int)n->port);
     (void)json_object_set_new(o, "condition", json_string(cli_node_condition(n)));
     (void)json_object_set_new(o, "in_sync", json_integer((json_int_t)cli_node_in_sync(n)));
+    const bool is_old = cli_cluster_is_outdated(c) ||
+                        (!cli_node_is_in_service(n) && n->leaders + n->in_isr > 0);
+    (void)json_object_set_new(o, "outdated", json_boolean(is_old));
+    (void)json_object_set_new(o, "leading", json_integer((json_int_t)cli_node_leading(n)));
     (void)json_object_set_new(o, "responded", json_boolean(s != NULL));
     (void)json_object_set_new(o, "cordoned", json_boolean(n->cordoned));
     (void)json_object_set_new(o, "controller_only", json_boolean(n->controller_only));
@@ -93,15 +97,15 @@ static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n)
 
 json_t *cli_cluster_json(const struct cli_cluster *c)
 {
-    return json_pack("{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:{s:I, s:I, s:I, s:I, s:I, s:I}}",
-                     "cluster_id", c->best->cluster_id, "verdict", cli_verdict_name(c->verdict),
-                     "controller_id", c->controller_id, "nodes", (json_int_t)c->nodes_count,
-                     "nodes_up", (json_int_t)c->nodes_up, "voters", (json_int_t)c->voters,
-                     "voters_up", (json_int_t)c->voters_up, "metadata_changes", c->changes,
-                     "partitions", "total", (json_int_t)c->partitions, "leaderless",
-                     (json_int_t)c->leaderless, "under_replicated", (json_int_t)c->under_replicated,
-                     "under_min_isr", (json_int_t)c->under_min_isr, "moving", (json_int_t)c->moving,
-                     "refusing_writes", (json_int_t)c->refusing);
+    return json_pack(
+        "{s:s?, s:s, s:i, s:I, s:I, s:I, s:I, s:b, s:b, s:{s:I, s:I, s:I, s:I, s:I, s:I}}",
+        "cluster_id", c->best->cluster_id, "verdict", cli_verdict_name(c->verdict), "controller_id",
+        c->controller_id, "nodes", (json_int_t)c->nodes_count, "nodes_up", (json_int_t)c->nodes_up,
+        "voters", (json_int_t)c->voters, "voters_up", (json_int_t)c->voters_up, "metadata_changes",
+        c->changes, "metadata_outdated", cli_cluster_is_outdated(c), "partitions", "total",
+        (json_int_t)c->partitions, "leaderless", (json_int_t)c->leaderless, "under_replicated",
+        (json_int_t)c->under_replicated, "under_min_isr", (json_int_t)c->under_min_isr, "moving",
+        (json_int_t)c->moving, "refusing_writes", (json_int_t)c->refusing);
 }
 
 json_t *cli_status_json(const struct cli_cluster *c)

@@ -1,7 +1,7 @@
 /* What is wrong with a cluster, in sentences: what failed, why, what still works, what to do. */
 #include <stdlib.h>
 
-#include "broker/admin/report/cluster.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/rejoin.h"
 #include "broker/admin/report/directories.h"
 
@@ -500,7 +500,9 @@ json_t *cli_words_problems(const struct cli_cluster *c)
         replaced_voters(c, false, &text);
     if (text.size > 0)
         (void)json_array_append_new(list, json_stringn((const char *)text.data, text.size));
-    for (int t = 0; t < TROUBLES_; t++) {
+    if (cli_cluster_is_outdated(c))
+        (void)json_array_append_new(list, json_string(CLI_OUTDATED_TEXT "."));
+    for (int t = 0; t < TROUBLES_ && !cli_cluster_is_outdated(c); t++) {
         struct gathered g;
         gather(c, (enum trouble)t, &g);
         text.size = 0;

@@ -2,13 +2,17 @@
 
 #include "broker/api/internal.h"
 #include "broker/node/controller/controller.h"
+#include "broker/node/quorum/freshness.h"
+#include "broker/node/request/authorize.h"
 #include "coordinator/metadata/access/quota.h"
 
 void api_describe_quotas(struct node_request *rq)
 {
     const struct kw_describe_client_quotas_request *req = rq->message;
     struct kw_describe_client_quotas_response resp;
-    if (meta_describe_quotas(rq->node->image, req, &rq->arena, &resp) < 0)
+    if (!node_image_is(rq->node, NODE_IMAGE_JOINED)) /* quotas are in the same image */
+        node_request_wait_for_acls(rq);
+    else if (meta_describe_quotas(rq->node->image, req, &rq->arena, &resp) < 0)
         node_request_reject_no_memory(rq);
     else
         node_request_respond(rq, &resp);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/directories.h"
 #include "broker/cli/scale/scale.h"
 #include "proto/base/scoped.h"
@@ -46,6 +47,8 @@ static void add_row(const struct cli_args *args, json_t *rows, const struct cli_
     (void)json_object_update(row, directory);
     cli_row_cell(args, row, "STATE", "%s%s", cli_node_is_up(n) || offline ? state : "node down",
                  json_is_true(json_object_get(row, "cordoned")) ? ", cordoned" : "");
+    if (!cli_node_is_in_service(n))
+        cli_row_cell(args, row, "LEADERS", "0");
     if (offline || !cli_node_is_up(n))
         cli_row_color(args, row, CLI_RED);
     else if (strcmp(state, "online") != 0)
@@ -72,6 +75,8 @@ static void print_list(const struct cli_args *args, const struct cli_cluster *c,
             add_row(args, all, n, json_array_get(own, i));
     }
     cli_list_print(args, "directories", columns, all);
+    if (cli_cluster_is_outdated(c))
+        cli_error("warning: the counts of replicas are old: " CLI_OUTDATED_TEXT);
 }
 
 int cli_dir_ls(const struct cli_args *args)

@@ -3,7 +3,7 @@
 
 #include "broker/cli/cmd/cmd.h"
 #include "broker/cli/cmd/status.h"
-#include "broker/admin/report/cluster.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/util/local.h"
 #include "proto/cluster/field.h"
 
@@ -26,7 +26,7 @@ static json_t *reasons(const struct cli_cluster *c)
     json_t *problems = cli_words_problems(c);
     (void)json_array_extend(list, problems);
     json_decref(problems);
-    if (c->under_replicated > 0)
+    if (c->under_replicated > 0 && !cli_cluster_is_outdated(c))
         (void)json_array_append_new(list, json_sprintf("%zu of %zu partitions are under-replicated",
                                                        c->under_replicated, c->partitions));
     if (c->out_of_reach > 0)

@@ -61,16 +61,22 @@ static void print_quorum(const struct cli_args *args, const struct cli_cluster *
 static void print_node(const struct cli_args *args, const struct cli_cluster *c,
                        struct libscols_table *t, const struct cli_node *n)
 {
-    char disk[16] = "-";
+    char disk[16] = "?";
     char left[16] = "-";
     char seen[32] = "now";
+    char leaders[24] = "?";
+    char isr[48] = "?";
     const Kvorum__StatusResponse *s = n->status;
     const char *kind = n->controller_only ? " (controller only)" : n->cordoned ? " (cordoned)" : "";
+    if (!cli_cluster_is_outdated(c)) {
+        cli_bytes_text(s != NULL ? s->disk_bytes : 0, disk);
+        (void)snprintf(leaders, sizeof(leaders), "%zu", cli_node_leading(n));
+        (void)snprintf(isr, sizeof(isr), "%zu/%zu", cli_node_in_sync(n), n->assigned);
+    }
     if (cli_node_is_out_of_reach(n)) {
-        cli_table_row(
-            t, "%d\t%s\t%s\t-\t-\t-\t%zu\t%zu/%zu\t-\t-\t%s:%u\tby its peers (from here: %s)%s",
-            n->id, cli_node_state(n), cli_node_role(c, n), n->leaders, n->in_isr, n->assigned,
-            n->host, n->port, cli_node_absence_text(n), kind);
+        cli_table_row(t, "%d\t%s\t%s\t-\t-\t-\t%s\t%s\t-\t-\t%s:%u\tby its peers (from here: %s)%s",
+                      n->id, cli_node_state(n), cli_node_role(c, n), leaders, isr, n->host, n->port,
+                      cli_node_absence_text(n), kind);
         cli_table_color(args, t, CLI_YELLOW);
         return;
     }
@@ -82,22 +88,20 @@ static void print_node(const struct cli_args *args, const struct cli_cluster *c,
     }
     if (s == NULL) {
         cli_age_text(n->seen_age_ms, seen);
-        /* Without a controller, the metadata keeps a dead node in its ISRs. */
-        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%zu\t0/%zu\t-\t-\t%s:%u\t%s (%s)", n->id,
-                      cli_node_state(n), n->leaders, n->assigned, n->host != NULL ? n->host : "?",
-                      n->port, seen, cli_node_absence_text(n));
+        cli_table_row(t, "%d\t%s\t-\t-\t-\t-\t%s\t%s\t-\t-\t%s:%u\t%s (%s)", n->id,
+                      cli_node_state(n), leaders, isr, n->host != NULL ? n->host : "?", n->port,
+                      seen, cli_node_absence_text(n));
         cli_table_color(args, t, CLI_RED);
         return;
     }
     uint64_t newest = c->best->commit_index;
     uint64_t lag = newest > s->applied_index ? newest - s->applied_index : 0;
-    cli_bytes_text(s->disk_bytes, disk);
     if (s->has_volume_free_bytes)
         cli_bytes_text(s->volume_free_bytes, left);
-    cli_table_row(
-        t, "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%zu\t%zu/%zu\t%s\t%s\t%s:%u\t%s%s",
-        n->id, cli_node_state(n), cli_node_role(c, n), s->term, s->commit_index, lag, n->leaders,
-        n->in_isr, n->assigned, disk, left, n->host, n->port, seen, kind);
+    cli_table_row(t,
+                  "%d\t%s\t%s\t%" PRIu64 "\t%" PRIu64 "\t%" PRIu64 "\t%s\t%s\t%s\t%s\t%s:%u\t%s%s",
+                  n->id, cli_node_state(n), cli_node_role(c, n), s->term, s->commit_index, lag,
+                  leaders, isr, disk, left, n->host, n->port, seen, kind);
     if (strcmp(cli_node_state(n), "running") != 0)
         cli_table_color(args, t, CLI_YELLOW);
 }
@@ -149,14 +153,18 @@ static void print_table(const struct cli_args *args, const struct cli_cluster *c
                       c->best->term);
     else
         (void)fprintf(args->out, "no controller\n");
-    (void)fprintf(args->out, "partitions with a leader: %zu/%zu · ", c->partitions - c->leaderless,
-                  c->partitions);
+    if (cli_cluster_is_outdated(c))
+        (void)fprintf(args->out, "partitions: unknown · ");
+    else
+        (void)fprintf(args->out, "partitions with a leader: %zu/%zu · ",
+                      c->partitions - c->leaderless, c->partitions);
     print_quorum(args, c);
     for (size_t i = 0; i < c->nodes_count; i++)
         print_node(args, c, t, &c->nodes[i]);
     cli_table_print(t);
     cli_failover_print(args, c);
-    print_counts(args, c);
+    if (!cli_cluster_is_outdated(c))
+        print_counts(args, c);
     cli_isr_leavers_print(c, args->out);
     print_mirrors(args, c);
     cli_bucket_print(c, args->out);

@@ -4,6 +4,7 @@
 #include "broker/cli/cmd/cmd.h"
 #include "broker/admin/client/security.h"
 #include "broker/admin/report/clients.h"
+#include "broker/admin/report/conditions.h"
 #include "proto/base/histogram.h"
 
 enum { TOPIC_ROWS_MAX = 10, CLIENT_ROWS_MAX = 5 };
@@ -94,9 +95,9 @@ static json_t *p99_json(const Kvorum__StatusHistogram *before, const Kvorum__Sta
 static json_t *node_json(const struct cli_cluster *c, const struct cli_node *n,
                          const struct span *s)
 {
-    json_t *o = json_pack("{s:i, s:o, s:o, s:I}", "node_id", n->id, "state",
-                          cli_text_json(cli_node_state(n)), "role",
-                          cli_text_json(cli_node_role(c, n)), "leaders", (json_int_t)n->leaders);
+    json_t *o = json_pack(
+        "{s:i, s:o, s:o, s:I}", "node_id", n->id, "state", cli_text_json(cli_node_state(n)), "role",
+        cli_text_json(cli_node_role(c, n)), "leaders", (json_int_t)cli_node_leading(n));
     (void)json_object_set_new(o, "requests_per_s", rate_json(s, "requests"));
     (void)json_object_set_new(o, "produce_records_per_s", rate_json(s, "produce_records"));
     (void)json_object_set_new(o, "produce_bytes_per_s", rate_json(s, "produce_bytes"));

@@ -40,6 +40,8 @@ static int load(struct cli_mirror_run *run)
         cli_error("%s: send this command to the Kvorum cluster that holds the copy, not to the "
                   "source",
                   run->what);
+    if (r == CLI_OK)
+        r = cli_need_member(&run->cluster, run->what);
     if (r != CLI_OK || !run->cluster.mirrors_missing)
         return r;
     cli_error("%s: no broker has reported the state of the mirrors. See: kvorum status", run->what);
@@ -74,8 +76,6 @@ int cli_mirror_with(const struct cli_args *args, const char *what, bool must_exi
         r = check_pattern("exclude-groups", args->mirror.exclude_groups);
     if (r == CLI_OK)
         r = load(&run);
-    if (r == CLI_OK)
-        r = cli_need_member(&run.cluster, what);
     if (r == CLI_OK && must_exist && run.mirror == NULL)
         r = refuse_name(&run);
     if (r == CLI_OK)

@@ -205,6 +205,8 @@ static json_t *add_row(const struct cli_args *args, json_t *rows, json_t *row, b
         cli_row_cell(args, row, "LAG", ">=%lld", cli_json_number(row, "not_copied_records"));
     else if (least > 0 && json_is_null(json_object_get(row, "lag_records")))
         cli_row_cell(args, row, "LAG", ">=%lld", least);
+    if (json_is_false(json_object_get(row, "size_known")))
+        cli_row_cell(args, row, "SIZE", "?");
     cli_row_color(args, row, color_of(cli_json_text(row, "state")));
     return cli_row_add(rows, "o", row);
 }
