@@ -35,7 +35,7 @@ def test_each_message_has_its_text(page, node):
 
 
 def test_a_warning_is_in_the_dialog_until_the_next_change(page, node):
-    node.admin("topic", "create", "people", "-p", 2)
+    node.admin("topic", "create", "people", "-p", 2, "-c", "cleanup.policy=compact")
     node.admin("produce", "people", "--key", "id1", "--value", "v")
     page.set_viewport_size({"width": 1366, "height": 650})
     page.goto(f"{node.url()}/#/topics?name=people")
@@ -99,6 +99,7 @@ def test_a_deletion_that_cannot_close_the_connections_says_both(page, tmp_path):
 
 
 def test_a_tombstone_with_another_version_of_the_key(page, node, tmp_path):
+    node.admin("topic", "create", "keyed", "-c", "cleanup.policy=compact")
     for version, doc in enumerate(("first", "second")):
         (tmp_path / "key.avsc").write_text(json.dumps({"type": "record", "name": "K", "doc": doc, "fields": [{"name": "id", "type": "string"}]}))
         node.admin("schema", "add", "keyed-key", tmp_path / "key.avsc")
@@ -221,7 +222,7 @@ def test_a_topic_leads_to_its_transaction_and_the_console_is_not_the_busiest(pag
     producer.flush(90)
     page.goto(f"{node.url()}/#/transactions")
     page.get_by_label("Filter Transactional").fill("ledger")
-    expect(page.locator("tbody a")).to_have_text(["payments", "ledger"])
+    expect(page.get_by_role("region", name="Transactional producers").locator("tbody a")).to_have_text(["payments", "ledger"])
     producer.commit_transaction(90)
 
     def ranks():

@@ -65,7 +65,7 @@ def test_the_page_outlives_its_node(page, mortal, request, capsys):
     wait_for(lambda: counts("overview") == counts("status"), "the summary to agree with the full status")
 
     last.kill()
-    expect(page.get_by_text("No node responds. The page continues")).to_be_visible()
+    expect(page.get_by_text("No node responds to this page")).to_be_visible()
     expect(page.get_by_text("Showing older data").first).to_be_visible()
     assert page.evaluate("window.notReloaded")
 
@@ -124,7 +124,7 @@ def test_an_open_transaction(page, cluster):
     producer.produce("ledger", "entry", partition=2)
     producer.flush(PATIENCE)
     page.goto(f"{cluster.url()}/#/transactions")
-    page.get_by_role("link", name=MARKUP).click()
+    page.get_by_role("region", name="Transactional producers").get_by_role("link", name=MARKUP).click()
     expect(page.locator(".tiles")).to_contain_text("Ongoing")
     expect(page.locator("tbody td")).to_have_text(["ledger", "2"])
     producer.commit_transaction(PATIENCE)

@@ -144,6 +144,8 @@ static const struct unset_key {
      "Consumers get a record only this long after its append."},
     {CLI_CONFIG_GROUP, TYPE_INT, "kvorum.share.retry.backoff.ms", "0",
      "Wait before a record's second delivery. It doubles for each further one."},
+    {CLI_CONFIG_GROUP, TYPE_LONG, "kvorum.stuck.after.ms", "300000",
+     "The group is stuck when a record has waited this long at one offset. -1 means never."},
 };
 
 /* Returns a copy, or `described` itself if it has the key or the arena is exhausted. */

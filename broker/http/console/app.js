@@ -4,7 +4,7 @@ import { deleteGroupForm } from "./forms/group.js";
 import { recordForm } from "./forms/record.js";
 import { resetForm } from "./forms/reset.js";
 import { addPartitionsForm, createTopicForm, deleteTopicForm } from "./forms/topic.js";
-import { findNode, get, once, poll, session } from "./lib/api.js";
+import { findNode, get, once, otherConsoles, poll, session } from "./lib/api.js";
 import { changeButton, closeDialog, keepOutcome, overlays, showToast } from "./lib/change.js";
 import { cluster, watchCluster } from "./lib/cluster.js";
 import { h, mount } from "./lib/dom.js";
@@ -96,9 +96,16 @@ function connection() {
   if (session.offline) return badge("bad", "Disconnected");
   return [
     h("span.source", { role: "status" }, lost ? `Lost node ${lost.node_id}, reading` : "Reading", ` from node ${session.node?.node_id}`),
-    data && !error && badge(VERDICT_TONES[data.verdict], capital(data.verdict)),
+    data && !error && badge(VERDICT_TONES[data.verdict], capital(data.verdict) + (data.metadata_changes ? "" : ": no quorum")),
   ];
 }
+
+/** A browser does not tell a page whether a node is down or has refused the page's origin. */
+const offlineNotice = () => notice("bad", [
+  h("p", {}, "No node responds to this page, which keeps trying."),
+  otherConsoles().length > 0 && h("p", {}, "A node that has restarted may refuse this page although it runs. Open its own console: ",
+    otherConsoles().map(([id, url], i) => [i > 0 && ", ", h("a", { href: `${url}/${location.hash}` }, `node ${id}`)])),
+]);
 
 /** The overview needs Describe on the cluster, and the list of topics does not. @param {AbortSignal} signal */
 const landOnAllowedPage = (signal) => once(signal, () => get("overview").catch((error) => {
@@ -133,7 +140,7 @@ function navigate() {
         h("h1", {}, name === null ? capital(id) : [h("a", { href: `#/${id}` }, capital(id)), h("bdi", {}, name)]),
         h("div", {}, connection()),
         h("div.actions", {}, actions?.(name))),
-      session.offline && notice("bad", "No node responds. The page continues as soon as one is back."),
+      session.offline && offlineNotice(),
       view()),
     overlays(),
   ]);

@@ -30,7 +30,7 @@ interface Login { name: string; authorization: string; mechanism: string; basicN
 
 interface NodeBase {
   node_id: number; state: string; condition?: string; role: string; voter: boolean; cordoned: boolean; host: string | null; port: number;
-  leaders: number; in_sync: number; assigned: number; controller_only: boolean; rack: string | null; directories: LogDir[];
+  leading: number; in_sync: number; assigned: number; controller_only: boolean; rack: string | null; directories: LogDir[];
 }
 interface DownNode extends NodeBase { up: false; responded: false; error: string; seen_age_ms?: number }
 /** Only its peers know that it runs. It is a controller without a client listener, or `error` says why it has not responded. */
@@ -81,7 +81,7 @@ interface Change {
 interface Failure { error: string; warnings?: string[]; partial?: object; errors?: string[] }
 interface DeletionPlan { partitions: number; size_bytes: number | null; groups: string[]; also_lost: string | null }
 interface PlannedOffset { topic: string; partition: number; from: number | null; to: number | null; log_start: number; log_end: number; status: string }
-interface ResetPlan { partitions: PlannedOffset[]; in_use: boolean; fingerprint: string }
+interface ResetPlan { partitions: PlannedOffset[]; in_use: boolean; new_group: boolean; fingerprint: string }
 
 interface Failover {
   node_id: number; wall_ms: number; age_ms: number; stopped?: boolean; silent?: boolean;
@@ -98,9 +98,9 @@ interface ClusterEvent {
 }
 interface Overview {
   cluster_id: string | null; verdict: "healthy" | "degraded" | "unavailable"; controller_id: number;
-  nodes: number; nodes_up: number; voters: number; voters_up: number; spare_voters: number; metadata_changes: boolean;
+  nodes: number; nodes_up: number; voters: number; voters_up: number; spare_voters: number; metadata_changes: boolean; metadata_outdated: boolean;
   partitions: { total: number; leaderless: number; under_replicated: number; under_min_isr: number };
-  node_list: ClusterNode[]; problems: string[]; warnings: string[];
+  node_list: ClusterNode[]; problems: string[]; warnings: string[]; open_transactions?: PartitionTransaction[];
   events: ClusterEvent[]; failovers: Failover[]; pending_failovers?: Failover[]; bucket_bounds_us: number[]; bucket: Bucket | null;
 }
 
@@ -161,7 +161,7 @@ interface Member { member_id: string; instance_id: string | null; client_id: str
 interface StreamsMember extends Member { process_id: string; endpoint: string | null; active_tasks: string[]; standby_tasks: string[] }
 interface GroupOffset {
   topic: string; partition: number; committed: number | null; log_end: number | null; lag: number | null;
-  member_id: string | null; members: number; waiting?: number;
+  member_id: string | null; client_id: string | null; host: string | null; members: number; waiting?: number;
   lag_ms?: number | null; unread_offset: number | null; stuck?: boolean | null; stuck_ms: number | null;
 }
 interface Group extends GroupTotals {
@@ -178,6 +178,7 @@ interface Clients { clients: ClientRow[]; total: number; warnings: string[] }
 
 interface TransactionSummary { transactional_id: string; state: string; producer_id: number; coordinator_id: number }
 interface OpenTransaction { transactional_id: string; age_ms: number; timeout_ms: number; topics?: string[] }
+interface PartitionTransaction { topic: string; partition: number; first_offset: number; producer_id: number; age_ms: number; hanging: boolean }
 interface Transaction extends TransactionSummary {
   producer_epoch: number; timeout_ms: number; start_time_ms: number | null;
   partitions: { topic: string; partition: number }[];
@@ -186,7 +187,7 @@ interface Transaction extends TransactionSummary {
 /** What a mirror and each of its topics have in common. */
 interface Copy {
   name: string; state: string; progress_percent: number | null; lag_records: number | null; lag_ms: number | null;
-  min_lag_records: number; not_copied_records?: number | null; halted_partitions: number; size_bytes: number;
+  min_lag_records: number; not_copied_records?: number | null; halted_partitions: number; size_bytes: number; size_known: boolean;
 }
 interface MirrorSummary extends Copy {
   source: string; source_cluster_id: string; address_error: string | null; throttle_bytes: number; error: string | null;
@@ -202,7 +203,7 @@ interface Mirror extends MirrorSummary {
 }
 
 interface Bucket {
-  name: string; state: "ok" | "failing" | "damaged"; scrub: { damaged_objects: number } | null; remote_bytes: number; upload_lag_bytes: number;
+  name: string; state: "ok" | "failing" | "damaged" | "unknown"; scrub: { damaged_objects: number } | null; remote_bytes: number; upload_lag_bytes: number;
   last_backup: { age_ms: number } | null; backup_interval_ms: number;
 }
 interface Backup {
@@ -211,7 +212,7 @@ interface Backup {
 }
 interface BackupContents { missing: { topic: string; partition: number | null; reason: string }[] }
 interface Restore {
-  backup: string; running: boolean; total_bytes: number; done_bytes: number; problems: { text: string; lasting: boolean }[];
+  backup: string; phase: string; ended_ms: number | null; running: boolean; total_bytes: number; done_bytes: number; problems: { text: string; lasting: boolean }[];
   omissions: string[];
 }
 interface Backups {

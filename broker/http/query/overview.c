@@ -69,6 +69,24 @@ int http_query_status(const struct cli_args *args, const json_t *params)
     return cli_show(args, render_status);
 }
 
+/* The oldest transaction of each partition, if it has been open for some seconds. */
+static json_t *open_transactions_json(const struct cli_cluster *c)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < c->nodes_count; i++) {
+        const Kvorum__StatusResponse *s = c->nodes[i].status;
+        for (size_t k = 0; s != NULL && s->transactions != NULL && k < s->transactions->n_old;
+             k++) {
+            const Kvorum__StatusTransaction *t = s->transactions->old[k];
+            cli_row_add(list, "{s:o, s:i, s:I, s:I, s:I, s:b}", "topic", cli_text_json(t->topic),
+                        "partition", t->partition, "first_offset", (json_int_t)t->start_offset,
+                        "producer_id", (json_int_t)t->producer_id, "age_ms", (json_int_t)t->age_ms,
+                        "hanging", cli_hanging_includes(c, t));
+        }
+    }
+    return list;
+}
+
 static json_t *overview_json(const struct cli_cluster *c)
 {
     json_t *o = status_json(c);
@@ -88,6 +106,7 @@ static json_t *overview_json(const struct cli_cluster *c)
         (void)json_array_append_new(bounds, json_integer((json_int_t)kb_histogram_bound_us(i)));
     (void)json_object_del(o, "isr_left"); /* a summary does not have it */
     (void)json_object_set_new(o, "bucket_bounds_us", bounds);
+    (void)json_object_set_new(o, "open_transactions", open_transactions_json(c));
     (void)json_object_set_new(o, "failovers", cli_timeline_json(c));
     (void)json_object_set_new(o, "pending_failovers", cli_pending_failovers_json(c));
     return o;

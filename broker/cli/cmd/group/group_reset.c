@@ -282,7 +282,8 @@ static void print_plan(const struct cli_args *args, const struct plan *p, bool a
                     cli_known_json(row->committed), "to", cli_known_json(p->targets[i]));
     }
     cli_report_print(args, "partitions", columns,
-                     json_pack("{s:o, s:b, s:b, s:s, s:o}", "group", cli_text_json(p->group.name),
+                     json_pack("{s:o, s:b, s:b, s:b, s:s, s:o}", "group",
+                               cli_text_json(p->group.name), "new_group", p->group.about == NULL,
                                "applied", applied, "in_use", p->in_use, "fingerprint",
                                fingerprint_of(&p->group, fingerprint), "partitions", list));
 }
@@ -416,6 +417,7 @@ static int reset_group(struct cli_client *c, struct kb_arena *arena)
         r = check_expectation(&args->expected, &p.group);
     if (r == CLI_OK) {
         p.group.type = g.type;
+        p.group.about = g.about;
         r = make_plan(c, arena, &reset, &p);
         if (r != CLI_OK || !args->yes)
             print_plan(args, &p, false);

@@ -1,6 +1,6 @@
 // Adding ACLs, and removing one.
 import { h } from "../lib/dom.js";
-import { plural } from "../lib/format.js";
+import { number, plural } from "../lib/format.js";
 import { facts } from "../lib/widgets.js";
 import { checkboxes, field, input, select } from "./fields.js";
 
@@ -41,8 +41,18 @@ const exactOption = (acl) => (!isPrefix(acl) && !isWildcard(acl) && acl.resource
  * @param {{warnings?: string[]}} dryRun */
 const risks = ({ warnings = [] }) => warnings.filter((text) => text.includes(OPEN_KEY));
 
-/** @param {string | null} principal to start with @returns {import("../lib/change.js").Form} */
-export function addAclForm(principal) {
+/** @param {Acl} acl */
+const identity = (acl) => JSON.stringify([acl.permission, acl.principal, acl.operation, acl.resource_type, acl.pattern_type, acl.resource_name, acl.host]);
+
+/** @param {Acl[]} acls those of the change @param {Acl[]} present those from before it */
+function addedText(acls, present) {
+  const known = new Set(present.map(identity));
+  const existing = acls.filter((acl) => known.has(identity(acl))).length;
+  return `Added ${plural(acls.length - existing, "ACL")}.${existing > 0 ? ` ${number(existing)} existed already.` : ""}`;
+}
+
+/** @param {string | null} principal to start with @param {Acl[]} present @returns {import("../lib/change.js").Form} */
+export function addAclForm(principal, present) {
   const [, kind = "User", who = ""] = PRINCIPAL.exec(principal ?? "") ?? [];
   const state = { permission: "Allow", kind, who, type: "Topic", pattern: "Literal", name: "", host: "" };
   /** @type {Set<string>} */
@@ -83,7 +93,7 @@ export function addAclForm(principal) {
     ready: complete,
     risks,
     change,
-    done: (/** @type {{acls: Acl[]}} */ { acls }) => `Added ${plural(acls.length, "ACL")}.`,
+    done: (/** @type {{acls: Acl[]}} */ { acls }) => addedText(acls, present),
   };
 }
 

@@ -12,8 +12,8 @@ export const field = (label, control, hint = null) =>
 export const input = (state, name, attributes = {}) =>
   h("input", { spellcheck: "false", value: state[name], oninput: withValue((value) => (state[name] = value)), ...attributes });
 
-/** @param {Record<string, string>} state @param {string} name @param {[string, string][]} choices values and labels */
-export const select = (state, name, choices) => h("select", { onchange: withValue((value) => (state[name] = value)) },
+/** @param {Record<string, string>} state @param {string} name @param {[string, string][]} choices values and labels @param {Attributes} attributes */
+export const select = (state, name, choices, attributes = {}) => h("select", { onchange: withValue((value) => (state[name] = value)), ...attributes },
   choices.map(([value, label]) => h("option", { value, selected: value === state[name] }, label)));
 
 /** @param {string} title @param {Set<string>} chosen @param {[string, string][]} choices values and labels */

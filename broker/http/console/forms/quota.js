@@ -1,6 +1,7 @@
 // Setting and removing the quotas of a user, a client id or an address.
 import { h } from "../lib/dom.js";
 import { editable, withUnit } from "../lib/units.js";
+import { notice } from "../lib/widgets.js";
 import { checkboxes, field, input, select } from "./fields.js";
 
 /** @typedef {{key: keyof QuotaLimits, word: string, title: string, unit: string, hint: string}} Limit */
@@ -20,14 +21,15 @@ export const limitText = (quota, { key, unit }) => (quota[key] ? withUnit(key, S
 export const entityOf = ({ user, client_id: client, ip }) =>
   Object.entries({ user, client, ip }).filter(([, name]) => typeof name === "string").map((part) => part.join(":"));
 
-/** @param {Quota} [quota] absent for a new one @returns {import("../lib/change.js").Form} */
-export function quotaForm(quota) {
+/** @param {Quota} [quota] absent for a new one @param {Quota[]} taken which a new one must not replace @returns {import("../lib/change.js").Form} */
+export function quotaForm(quota, taken = []) {
   const who = { kind: quota?.ip ? "ip" : "client", user: "", client: "", ip: "" };
   const before = Object.fromEntries(LIMITS.map(({ key }) => [key, editable(key, String(quota?.[key] ?? ""))]));
   const typed = { ...before };
   const limits = () => LIMITS.filter(({ word }) => (word === "connections") === (who.kind === "ip"));
   const entity = () => entityOf(quota
     ?? (who.kind === "ip" ? { ip: who.ip.trim() || null } : { user: who.user.trim() || null, client_id: who.client.trim() || null }));
+  const exists = () => taken.some((other) => JSON.stringify(entityOf(other)) === JSON.stringify(entity()));
   const edited = () => limits().filter(({ key }) => typed[key].trim() !== before[key]);
   const emptied = () => edited().filter(({ key }) => !typed[key].trim());
   /** @param {string} label @param {string} part */
@@ -40,9 +42,10 @@ export function quotaForm(quota) {
       h("div.row", { "data-key": who.kind },
         !quota && (who.kind === "ip" ? name("IP address", "ip") : [name("User", "user"), name("Client id", "client")]),
         limits().map((limit) => field(limit.title, input(typed, limit.key), emptied().includes(limit) ? "To lift it, use Remove in the list." : limit.hint))),
+      exists() && notice("warn", "This quota exists. Use Edit in its row."),
       h("p.muted", {}, "Each broker applies these limits separately."),
     ],
-    ready: () => entity().length > 0 && edited().length > 0 && emptied().length === 0,
+    ready: () => entity().length > 0 && !exists() && edited().length > 0 && emptied().length === 0,
     change: () => ({ command: "quota set", operands: [...entity(), ...edited().map(({ key, word }) => `${word}=${typed[key].trim()}`)] }),
     done: () => "Saved the quotas.",
   };

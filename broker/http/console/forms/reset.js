@@ -94,7 +94,8 @@ export function resetForm(group) {
         field("Reset to", select(state, "target", Object.entries(TARGETS).map(([option, target]) => [option, target.label]))),
         label && field(label, input(state, state.target, { ...attributes, "data-key": state.target }))),
       h("div", {}, h("button.button", { disabled: !argument(), onclick }, "Preview")),
-      result && h("div.plan", {}, loaded(result, ({ partitions, in_use: inUse }) => [
+      result && h("div.plan", {}, loaded(result, ({ partitions, in_use: inUse, new_group: isNew }) => [
+        isNew && notice("warn", "This group does not exist, so the reset creates it. Check its name."),
         inUse && notice("warn", "The group has members, which would overwrite the new offsets. Stop them, and preview again."),
         effect(partitions),
         offsets(partitions),

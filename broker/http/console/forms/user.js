@@ -1,5 +1,5 @@
 // Creating a SCRAM user, setting its password, and deleting it.
-import { plan, resourceOf, session } from "../lib/api.js";
+import { get, HttpError, plan, resourceOf, session } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import { plural } from "../lib/format.js";
 import { loaded, notice } from "../lib/widgets.js";
@@ -19,6 +19,9 @@ export function userForm(taken, user) {
   const state = { name: "", password: "", again: "" };
   const name = () => user?.name ?? state.name.trim();
   const exists = () => taken.some((other) => other.name === name());
+  /** @type {Resource<{acls: Acl[]}>} */
+  const acls = user ? {} : resourceOf(get("acls"));
+  const inherited = () => (exists() ? 0 : acls.data?.acls.filter((acl) => acl.principal === `User:${name()}`).length ?? 0);
   // A new password must not get a weaker hash than the old one.
   const iterations = Math.max(DEFAULT_ITERATIONS, ...user?.credentials.map((c) => c.iterations) ?? []);
   return {
@@ -29,6 +32,7 @@ export function userForm(taken, user) {
       h("div.row", {},
         field("Password", input(state, "password", { ...SECRET, required: true })),
         field("Repeat it", input(state, "again", { ...SECRET, required: true }), state.again && state.again !== state.password && "The passwords differ.")),
+      inherited() > 0 && notice("warn", `The cluster already has ${plural(inherited(), "ACL")} for this name, which the new user gets.`),
       h("p.muted", {}, "The command below asks for the password."),
       !isSecureContext && notice("warn", "This page does not use HTTPS, so it sends the password unencrypted."),
       user && ownLoginNotice(user.name),
@@ -64,6 +68,7 @@ export function deleteUserForm(name) {
       ownLoginNotice(name),
       chosen.size > 0 && isOwnLogin(name) && notice("warn", "Without a login, you cannot close them afterwards. Let another user delete this one."),
     ],
+    ready: () => !(planned.error instanceof HttpError && planned.error.status === 422),
     change: () => ({ command: "user rm", operands: [name], options: { disconnect: chosen.size > 0 || undefined } }),
     done,
     partly: done,

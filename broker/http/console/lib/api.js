@@ -35,6 +35,9 @@ let nodeChange = new AbortController();
 let home;
 const refreshes = new EventTarget();
 
+/** The ids and URLs of the other nodes that this page has heard of. */
+export const otherConsoles = () => [...urls].filter(([, url]) => url !== location.origin).sort(([a], [b]) => a - b);
+
 /** The node that served the page, while it responds. */
 export const homeNode = () => home;
 

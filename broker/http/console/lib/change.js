@@ -1,12 +1,16 @@
 // The dialog around every change: its form, the equivalent command, and the outcome.
 import { HttpError, homeNode, plan, post, refresh, session } from "./api.js";
+import { cluster } from "./cluster.js";
 import { h, redraw } from "./dom.js";
 import { sentence } from "./format.js";
 import { commandLine } from "./shell.js";
-import { consentNotice, icon, notice } from "./widgets.js";
+import { consentNotice, icon, isOld, notice } from "./widgets.js";
 
 const TOAST_MS = 10000;
 const WARNING_MS = 30000;
+const DOUBLE_PRESS_MS = 1000;
+/** The other changes are written to the cluster's metadata. */
+const WITHOUT_QUORUM = /^(produce|group|client)\b/;
 
 /** @typedef {object} Form
  * @property {string} title
@@ -46,6 +50,8 @@ class Dialog {
   /** What the dry run has found for one change. @type {{of: string, risks: string[], accepted: boolean} | undefined} */
   checked;
   busy = false;
+  /** The last change that was made, and when. */
+  made = { of: "", at: 0 };
   /** The change has been made, and the dialog only stays open for its warnings. */
   finished = false;
   /** @type {string | undefined} */
@@ -81,6 +87,7 @@ class Dialog {
     const { form } = this;
     /** @type {{warnings?: string[]}} */
     const result = await post(change).finally(refresh);
+    this.made = { of: JSON.stringify(change), at: performance.now() };
     const warnings = result.warnings?.filter((text) => !this.checked?.risks.includes(text)) ?? [];
     this.outcome = [notice("good", form.done(/** @type {never} */ (result))), warningNotice(warnings)];
     this.finished = !form.repeats;
@@ -124,17 +131,20 @@ class Dialog {
   view() {
     const { form } = this;
     const command = form.command?.() ?? commandLine(form.change());
-    const obstacle = obstacleNotice();
+    const obstacle = obstacleNotice() || quorumNotice(form.change());
     const checked = this.risks();
     const disabled = this.busy || Boolean(obstacle) || form.ready?.() === false || checked?.accepted === false;
     const onsubmit = (/** @type {Event} */ event) => {
       event.preventDefault();
       if (!disabled && !this.finished) this.submit();
     };
-    // The first click of a double click may have made the change already, or opened this dialog.
-    const onclick = (/** @type {MouseEvent} */ event) => event.detail > 1 && event.preventDefault();
+    // The first click of a double click may have made the change already, or opened this dialog. A key has no count of clicks.
+    const justMade = () => this.made.of === JSON.stringify(form.change()) && performance.now() - this.made.at < DOUBLE_PRESS_MS;
+    const onclick = (/** @type {MouseEvent} */ event) => (event.detail > 1 || (event.detail === 0 && justMade())) && event.preventDefault();
+    const onkeydown = (/** @type {KeyboardEvent} */ event) =>
+      event.repeat && event.key === "Enter" && !(event.target instanceof HTMLTextAreaElement) && event.preventDefault();
     return h("dialog.card", { "aria-label": form.title, "data-key": this.id, onclose: () => dialog === this && this.close() },
-      h("form", { onsubmit, autocomplete: "off" },
+      h("form", { onsubmit, onkeydown, autocomplete: "off" },
         h("h2", {}, form.title),
         h("div.dated", {}, this.earlier),
         obstacle,
@@ -168,6 +178,10 @@ function obstacleNotice() {
   return !home.changes && notice("info", ["Changes from the console are off. To turn them on, set ",
     h("code", {}, "kvorum.http.changes.enable=true"), ` on node ${home.node_id} and restart it. You can run the command below instead.`]);
 }
+
+/** @param {Change} change */
+const quorumNotice = ({ command }) => !isOld(cluster.overview) && cluster.overview.data?.metadata_changes === false && !WITHOUT_QUORUM.test(command)
+  && notice("bad", "The cluster has no quorum, so this change is not possible now. The overview says what to start.");
 
 /** @param {Form} form */
 export function openDialog(form) {

@@ -12,6 +12,9 @@ export const cluster = {
   samples: [],
 };
 
+/** Null in place of a count from metadata that may be of any age. @param {number} count */
+export const ifCurrent = (count) => (cluster.overview.data?.metadata_outdated ? null : count);
+
 /** In ms, interpolated within its bucket. NaN without observations.
  * @param {number[]} counts @param {number[]} boundsUs @param {number} q */
 function quantile(counts, boundsUs, q) {

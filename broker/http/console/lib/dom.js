@@ -3,7 +3,7 @@
 // Strings only ever become text nodes.
 
 const SVG_TAGS = new Set(["svg", "path", "rect"]);
-const HANDLERS = ["onclick", "oninput", "onchange", "onsubmit", "onclose", "onpointermove", "onpointerleave"];
+const HANDLERS = ["onclick", "oninput", "onchange", "onsubmit", "onclose", "onkeydown", "onpointermove", "onpointerleave"];
 
 /** @typedef {Record<string, string | number | boolean | undefined | ((event: never) => unknown)>} Attributes */
 

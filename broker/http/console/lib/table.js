@@ -3,6 +3,8 @@ import { h, withValue } from "./dom.js";
 import { number } from "./format.js";
 import { card, empty } from "./widgets.js";
 
+/** A text of this length wraps, because names often differ only at their ends. A longer one is cut, and has a tooltip. */
+const WRAPPED = { min: 24, max: 300 };
 const collator = new Intl.Collator("en", { numeric: true });
 
 /** Keeps a choice in history.state, where Back finds it again. @param {string} name @param {unknown} value */
@@ -49,7 +51,9 @@ export function table(title, columns, { none = () => empty("None"), pageSize = 5
   /** @param {T} row */
   const line = (row) => h("tr", { "data-key": JSON.stringify(key(row)) }, columns.map(({ value, cell, numeric }) => {
     const plain = value(row) ?? "–";
-    return h(numeric ? "td.numeric" : "td", {}, cell?.(row) ?? (numeric && typeof plain === "number" ? number(plain) : plain));
+    const { length } = String(plain);
+    const selector = numeric ? "td.numeric" : length >= WRAPPED.min && length <= WRAPPED.max ? "td.long" : "td";
+    return h(selector, { title: length > WRAPPED.max && plain }, cell?.(row) ?? (numeric && typeof plain === "number" ? number(plain) : plain));
   }));
 
   /** @param {number} count */

@@ -46,12 +46,14 @@ const notices = ({ backups, progress, restore }) => [
     notice("info", `Restoring backup ${restore.backup}: ${bytes(restore.done_bytes)} of ${bytes(restore.total_bytes)}.`),
     restore.problems.slice(0, PROBLEMS_SHOWN).map((p) => notice(p.lasting ? "bad" : "warn", p.text)),
   ],
+  restore?.phase === "done" && restore.omissions.length === 0
+    && notice("good", `The restore of backup ${restore.backup} finished at ${dateTime(restore.ended_ms ?? 0).slice(0, 19)}.`),
   restore?.omissions.slice(0, PROBLEMS_SHOWN).map((text) => notice("bad", `The restore of backup ${restore.backup} is incomplete. ${text}`)),
 ];
 
-/** @param {Bucket} bucket */
-const summary = (bucket) => [
-  h("div.card.tiles", {}, facts({
+/** @param {Bucket} bucket @param {boolean} outdated */
+const summary = (bucket, outdated) => [
+  h("div.card.tiles", {}, facts(outdated ? { Bucket: conditionBadge(bucket.state), "Last backup": "Unknown" } : {
     Bucket: conditionBadge(bucket.state),
     "Last backup": bucket.last_backup ? `${duration(bucket.last_backup.age_ms)} ago` : "None",
     Schedule: bucket.backup_interval_ms > 0 ? `Every ${duration(bucket.backup_interval_ms)}` : "None",
@@ -76,11 +78,11 @@ export function backupsPage(signal) {
   const list = table("Backups of this cluster", columns(contentsOf), {
     none: () => empty("No backups", ["Make one with ", h("code", {}, "kvorum backup create")]),
   });
-  return () => loaded(cluster.overview, ({ bucket }) => {
+  return () => loaded(cluster.overview, ({ bucket, metadata_outdated: outdated }) => {
     if (!bucket) {
       return h("div.card", {}, empty("No bucket", ["Backups and tiered topics need ", h("code", {}, "kvorum.bucket.dir"), " or an S3 bucket."]));
     }
     status ??= poll(signal, () => get("backups"));
-    return [summary(bucket), loaded(status, (s) => [notices(s), list(s.backups.toReversed())])];
+    return [summary(bucket, outdated), loaded(status, (s) => [notices(s), list(s.backups.toReversed())])];
   });
 }

@@ -1,11 +1,12 @@
 // The nodes, and one node's listeners, log directories, replicas and configs.
 import { get, poll } from "../lib/api.js";
-import { cluster } from "../lib/cluster.js";
+import { cluster, ifCurrent } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
 import { bytes, capital, duration, number } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, conditionBadge, dated, empty, facts, href, link, loaded, notice, tabs } from "../lib/widgets.js";
 import { configTable } from "./configs.js";
+import { inSyncText } from "./overview.js";
 
 /** @param {ClusterNode} node */
 function stateBadges(node) {
@@ -28,7 +29,7 @@ const freeBytes = (node) => (node.responded ? node.storage.free_bytes ?? undefin
 const freeText = (node) => `${bytes(freeBytes(node))}${node.responded && node.directories.length > 1 ? " or more" : ""}`;
 
 /** @param {ClusterNode} node */
-const dataBytes = (node) => (node.responded ? node.disk_bytes : undefined);
+const dataBytes = (node) => (node.responded ? ifCurrent(node.disk_bytes) ?? undefined : undefined);
 
 /** @type {Column<ClusterNode>[]} */
 const NODE_COLUMNS = [
@@ -38,8 +39,8 @@ const NODE_COLUMNS = [
   { title: "Address", value: (n) => `${n.host ?? "?"}:${n.port}` },
   { title: "Rack", value: (n) => n.rack },
   { title: "Version", value: (n) => (n.responded ? n.version : null) },
-  { title: "Leaders", numeric: true, value: (n) => n.leaders },
-  { title: "Replicas", numeric: true, value: (n) => n.assigned },
+  { title: "Leaders", numeric: true, value: (n) => ifCurrent(n.leading) },
+  { title: "Replicas", numeric: true, value: (n) => ifCurrent(n.assigned) },
   { title: "Data", numeric: true, value: dataBytes, cell: (n) => bytes(dataBytes(n)) },
   { title: "Free", numeric: true, value: freeBytes, cell: freeText },
 ];
@@ -62,8 +63,8 @@ const DIR_COLUMNS = [
     cell: (d) => [conditionBadge(d.condition), d.cordoned && badge("plain", "Cordoned"), d.metadata && badge("plain", "Metadata"), d.reason && h("small.event", {}, d.reason)],
   },
   { title: "Volume used", value: usedShare, cell: usage },
-  { title: "Leaders", numeric: true, value: (d) => d.leaders },
-  { title: "Replicas", numeric: true, value: (d) => d.replicas },
+  { title: "Leaders", numeric: true, value: (d) => ifCurrent(d.leaders) },
+  { title: "Replicas", numeric: true, value: (d) => ifCurrent(d.replicas) },
   { title: "Data", numeric: true, value: (d) => d.log_bytes, cell: (d) => bytes(d.log_bytes ?? undefined) },
   { title: "Free", numeric: true, value: (d) => d.free_bytes, cell: (d) => bytes(d.free_bytes ?? undefined) },
 ];
@@ -94,6 +95,9 @@ const REPLICA_COLUMNS = [
 /** @param {string} id */
 const nodeNamed = (id) => cluster.overview.data?.node_list.find((node) => String(node.node_id) === id);
 
+/** A node that leads nothing has no leaders in any directory, whatever the metadata says. @param {ClusterNode | undefined} node */
+const directoriesOf = (node) => node?.directories.map((dir) => ({ ...dir, leaders: Math.min(dir.leaders, node.leading) })) ?? [];
+
 /** @type {Page} */
 export function brokersPage() {
   const list = table("All nodes", NODE_COLUMNS, { searchable: false });
@@ -108,8 +112,8 @@ function detailsTab(signal, id) {
   const listeners = table("Listeners", LISTENER_COLUMNS, { searchable: false });
   const replicas = table("Replicas", REPLICA_COLUMNS, { key: (r) => [r.topic, r.partition], none: () => empty("No replicas to show") });
   return () => [
-    nodeNamed(id) && dated(cluster.overview, dirs(nodeNamed(id)?.directories ?? [])),
-    loaded(broker, (b) => [listeners(b.listeners), replicas(b.replicas.toSorted((x, y) => (y.size_bytes ?? 0) - (x.size_bytes ?? 0)))]),
+    nodeNamed(id) && dated(cluster.overview, dirs(directoriesOf(nodeNamed(id)))),
+    cluster.overview.data?.metadata_outdated ? empty("The replicas are unknown", "No node has caught up with a controller since its start.") : loaded(broker, (b) => [listeners(b.listeners), replicas(b.replicas.toSorted((x, y) => (y.size_bytes ?? 0) - (x.size_bytes ?? 0)))]),
   ];
 }
 
@@ -130,8 +134,8 @@ const summary = (node) => [
     Rack: node.rack ?? "–",
     Version: node.responded ? node.version : "–",
     Uptime: node.responded ? duration(node.uptime_ms) : "–",
-    Leaders: number(node.leaders),
-    "Replicas in sync": `${number(node.in_sync)} / ${number(node.assigned)}`,
+    Leaders: number(ifCurrent(node.leading)),
+    "Replicas in sync": inSyncText(node),
     "Free space": freeText(node),
   })),
   threadLoad(node),
@@ -149,7 +153,7 @@ export function brokerPage(signal, params) {
       tabs("Broker", { details: "Details", configuration: "Configuration" }, current, (tab) => href("brokers", { name, tab })),
       current === "configuration" && node?.controller_only
         ? empty("This node is only a controller", ["To see or change its configs, use ", h("code", {}, "kafka-configs.sh --bootstrap-controller"), " of Apache Kafka."])
-        : view(),
+        : current === "configuration" && node?.up === false ? empty("Not available", "Only a running broker reports its configuration.") : view(),
     ];
   };
 }

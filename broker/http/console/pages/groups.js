@@ -1,11 +1,12 @@
 // Classic, consumer, share and streams groups, and their lag.
-import { get, poll } from "../lib/api.js";
+import { get, poll, session } from "../lib/api.js";
 import { chart, WINDOW_MS } from "../lib/chart.js";
 import { h } from "../lib/dom.js";
 import { dateTime, duration, number, plural, short, sum } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, empty, facts, href, link, loaded, noneVisible, notice } from "../lib/widgets.js";
 import { nodeName } from "./quorum.js";
+import { openTransactions, transactionsHref } from "./transactions.js";
 
 /** @param {string} state */
 const stateBadge = (state) => badge(state === "Stable" ? "good" : state === "Empty" ? "plain" : "warn", state);
@@ -37,6 +38,25 @@ const stuckParams = (params) => (params.has("stuck_after") ? { stuck_after: para
 const unknownAges = (count) => Boolean(count) && notice("warn", `The age of ${plural(count ?? 0, "unread record")} or of its commit is not known, `
   + "so a stuck partition may not be marked. A node may be busy, or an upgrade may be unfinished.");
 
+/** @param {number} count @param {string} noun */
+const moreStuck = (count, noun) => count > STUCK_NOTICES_MAX && h("p", {}, h("strong", {}, `In all, ${plural(count, noun)} are stuck.`));
+
+/** The transaction behind which all the lag of a partition, or of a topic, lies. Such a lag has no age, because none of it is readable.
+ * @param {{topic: string, partition?: number, lag: number | null, waiting?: number, lag_ms?: number | null, unread_offset?: number | null}} place */
+const blockerOf = ({ topic, partition, lag, waiting = 0, lag_ms: ms, unread_offset: unread = null }) => (ms === 0 && unread === null && (lag ?? 0) > waiting
+  ? openTransactions().find((t) => t.topic === topic && t.partition === (partition ?? t.partition)) : undefined);
+
+/** @param {(PartitionTransaction | undefined)[]} blockers @param {number | null | undefined} ms of the records that are readable */
+function unreadText(blockers, ms) {
+  const blocker = blockers.find(Boolean);
+  return blocker && !ms ? h("a", { href: transactionsHref(blocker) }, badge("warn", "Open transaction")) : ageText(ms);
+}
+
+/** @param {PartitionTransaction} t */
+const blockedText = (t) => h("p", {},
+  `In ${t.topic}-${t.partition}, consumers with read_committed wait at offset ${t.first_offset} for a transaction that ${t.hanging ? "hangs" : `has been open for ${duration(t.age_ms)}`}. `,
+  h("a.name", { href: transactionsHref(t) }, "Show the transaction"));
+
 /** @param {GroupTotals} group */
 const totalLag = (group) => (group.total_lag_known ? group.total_lag : null);
 
@@ -51,23 +71,30 @@ const GROUP_COLUMNS = [
   { title: "State", value: (g) => (g.longest_stuck ? `Stuck ${g.state}` : g.state), cell: (g) => groupBadge(g.state, g.stuck_partitions) },
   { title: "Coordinator", value: (g) => nodeName(g.coordinator_id) },
   { title: "Members", numeric: true, value: (g) => g.members },
-  { title: "Oldest unread", numeric: true, value: (g) => g.lag_ms, cell: (g) => ageText(g.lag_ms) },
+  { title: "Oldest unread", numeric: true, value: (g) => g.lag_ms, cell: (g) => unreadText(g.topics.map(blockerOf), g.lag_ms) },
   { title: "Lag", numeric: true, value: totalLag, cell: (g) => lagText(totalLag(g), g.total_waiting) },
   { title: "Topics", value: (g) => g.topics.map((t) => t.topic).join(", ") || null },
 ];
+
+/** A member's id usually begins with its client id, which the cell does not repeat. @type {Column<GroupOffset>} */
+const OWNER_COLUMN = {
+  title: "Member",
+  value: (o) => o.member_id && `${o.client_id} ${o.host} ${o.member_id}`,
+  cell: (o) => o.member_id && [o.client_id, h("small", { title: o.member_id }, `${o.host} · ${o.member_id.replace(`${o.client_id}-`, "…")}`)],
+};
 
 /** @type {(share: boolean) => Column<GroupOffset>[]} */
 const offsetColumns = (share) => [
   { title: "Topic", value: (o) => o.topic, cell: (o) => link("topics", o.topic) },
   { title: "Partition", value: (o) => o.partition },
-  share ? { title: "Members", numeric: true, value: (o) => o.members } : { title: "Member", value: (o) => o.member_id },
+  share ? { title: "Members", numeric: true, value: (o) => o.members } : OWNER_COLUMN,
   { title: share ? "Start" : "Committed", numeric: true, value: (o) => o.committed },
   { title: "Log end", numeric: true, value: (o) => o.log_end },
   {
     title: "Oldest unread",
     numeric: true,
     value: (o) => o.lag_ms,
-    cell: (o) => [o.stuck && [badge("bad", "Stuck"), " "], typeof o.unread_offset === "number" ? recordLink(o, ageText(o.lag_ms)) : ageText(o.lag_ms)],
+    cell: (o) => [o.stuck && [badge("bad", "Stuck"), " "], typeof o.unread_offset === "number" ? recordLink(o, ageText(o.lag_ms)) : unreadText([blockerOf(o)], o.lag_ms)],
   },
   { title: "Lag", numeric: true, value: (o) => o.lag, cell: (o) => lagText(o.lag, o.waiting) },
 ];
@@ -105,7 +132,7 @@ function groupList(lag, title, columns, topic, showTotals) {
     // A group without members may have been stopped on purpose, so those come last.
     const stuck = [...groups].sort((a, b) => b.members - a.members).flatMap(({ group, longest_stuck: s }) => (s ? [{ group, s }] : []));
     return [
-      stuck.length > 0 && notice("bad", stuck.slice(0, STUCK_NOTICES_MAX).map(({ group, s }) => stuckText(s, [link("groups", group), ": "]))),
+      stuck.length > 0 && notice("bad", [stuck.slice(0, STUCK_NOTICES_MAX).map(({ group, s }) => stuckText(s, [link("groups", group), ": "])), moreStuck(stuck.length, "group")]),
       complete && unknownAges(unknown),
       !complete && notice("warn", tooMany
         ? "There are too many groups to show all. Those with members were taken first. kvorum group ls lists every group."
@@ -133,10 +160,24 @@ export function consumersTab(signal, params) {
   return groupList(poll(signal, () => get("lag", { topic })), "Consumers", columns, /^[\w.-]+$/.test(topic) ? topic : "TOPIC", () => null);
 }
 
-/** The longest first. @param {Group} group @returns {StuckPartition[]} */
-const stuckPartitions = ({ partitions, members }) => partitions.filter((p) => p.stuck)
-  .map((p) => ({ client_id: null, host: null, ...members.find((m) => m.member_id === p.member_id), ...p }))
-  .sort((a, b) => (b.stuck_ms ?? 0) - (a.stuck_ms ?? 0));
+/** Adds the client and host of each partition's member. @param {Group} group @returns {Group} */
+function withOwners(group) {
+  const members = new Map(group.members.map((m) => [m.member_id, m]));
+  const owner = (/** @type {Member | undefined} */ m) => ({ client_id: m?.client_id ?? null, host: m?.host ?? null });
+  return { ...group, partitions: group.partitions.map((p) => ({ ...p, ...owner(members.get(p.member_id ?? "")) })) };
+}
+
+/** The longest first. @param {Group} group */
+const stuckPartitions = ({ partitions }) => partitions.filter((p) => p.stuck).sort((a, b) => (b.stuck_ms ?? 0) - (a.stuck_ms ?? 0));
+
+/** @param {Group} group */
+function blockedNotice({ partitions }) {
+  const blockers = partitions.flatMap((p) => blockerOf(p) ?? []);
+  return blockers.length > 0 && notice("warn", blockers.slice(0, STUCK_NOTICES_MAX).map(blockedText));
+}
+
+/** A coordinator leaves out the offsets of topics that the user may not describe. @param {string} what */
+const noOffsets = (what) => () => (session.user ? empty(`No ${what} to show`, "You see only those of topics that you may describe.") : empty(`No ${what}`));
 
 /** @type {Page} */
 export function groupPage(signal, params) {
@@ -147,21 +188,22 @@ export function groupPage(signal, params) {
     const { groups: [found] } = await get("group", { name: params.get("name") ?? "", ...stuckParams(params) });
     const at = Date.now();
     samples = [...samples.filter((s) => at - s.at <= WINDOW_MS), { at, values: { lag: totalLag(found) ?? NaN } }];
-    return found;
+    return withOwners(found);
   });
   const history = chart("Lag", { lag: "Records behind" }, short);
-  const offsets = table("Offsets", offsetColumns(false), { key: (o) => [o.topic, o.partition], none: () => empty("No committed offsets") });
-  const shareOffsets = table("Offsets", offsetColumns(true), { key: (o) => [o.topic, o.partition], none: () => empty("No start offsets") });
+  const offsets = table("Offsets", offsetColumns(false), { key: (o) => [o.topic, o.partition], none: noOffsets("committed offsets") });
+  const shareOffsets = table("Offsets", offsetColumns(true), { key: (o) => [o.topic, o.partition], none: noOffsets("start offsets") });
   const members = table("Members", MEMBER_COLUMNS, { none: () => empty("No consumer is connected") });
   const tasks = table("Tasks", TASK_COLUMNS, { none: () => empty("No instance is running") });
   return () => loaded(group, (g) => [
-    g.stuck_partitions > 0 && notice("bad", stuckPartitions(g).slice(0, STUCK_NOTICES_MAX).map((s) => stuckText(s))),
+    g.stuck_partitions > 0 && notice("bad", [stuckPartitions(g).slice(0, STUCK_NOTICES_MAX).map((s) => stuckText(s)), moreStuck(g.stuck_partitions, "partition")]),
+    blockedNotice(g),
     unknownAges(g.unknown_ages),
     h("div.card.tiles", {}, facts({
       Type: g.type,
       State: groupBadge(g.state, g.stuck_partitions),
       "Total lag": lagText(totalLag(g), g.total_waiting),
-      "Oldest unread": ageText(g.lag_ms),
+      "Oldest unread": unreadText(g.partitions.map(blockerOf), g.lag_ms),
       Members: number(g.members.length),
       Assignor: g.protocol || "–",
       Coordinator: nodeName(g.coordinator_id),

@@ -14,6 +14,8 @@ const base64 = (text) => btoa(String.fromCharCode(...new TextEncoder().encode(te
 
 let problem = "";
 let busy = false;
+/** The choice outlasts a change of the address, as the form's fields do. */
+let mechanism = "";
 /** Only a page that has just loaded may leave for the provider by itself, so a failure cannot cause a loop. */
 let justLoaded = true;
 
@@ -40,7 +42,7 @@ async function attempt(step) {
 /** @param {string} enabled the listener's SASL mechanisms @param {() => void} done @returns {View} */
 export function loginPage(enabled, done) {
   const offered = MECHANISMS.filter((name) => enabled.toUpperCase().includes(name));
-  let mechanism = offered[0];
+  if (!offered.includes(mechanism)) [mechanism] = offered;
   const oidc = session.node?.oidc;
 
   /** @param {Login} user */
@@ -81,6 +83,6 @@ export function loginPage(enabled, done) {
     mechanism !== "OAUTHBEARER" && field("Password", "password", "password", "current-password"),
     mechanism === "OAUTHBEARER" && field("Token", "token", "password", "off"),
     offered.length > 1 && h("label.field", {}, h("span", {}, "Mechanism"),
-      h("select", { onchange: withValue((value) => (mechanism = value)) }, offered.map((name) => h("option", {}, name)))),
+      h("select", { onchange: withValue((value) => (mechanism = value)) }, offered.map((name) => h("option", { selected: name === mechanism }, name)))),
     h(oidc ? "button.button" : "button.button.primary", { type: "submit", disabled: busy }, "Sign in")));
 }

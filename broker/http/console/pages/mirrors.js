@@ -2,9 +2,10 @@
 import { get, poll } from "../lib/api.js";
 import { chart, WINDOW_MS } from "../lib/chart.js";
 import { h } from "../lib/dom.js";
-import { byteRate, bytes, capital, duration, number, plural, sentence, short } from "../lib/format.js";
+import { byteRate, capital, duration, number, plural, sentence, short } from "../lib/format.js";
 import { table } from "../lib/table.js";
 import { badge, empty, facts, link, loaded, notice } from "../lib/widgets.js";
+import { sizeOf } from "./topics.js";
 
 const HALTS_SHOWN = 10;
 /** @type {Record<string, Tone>} */
@@ -43,7 +44,7 @@ const columns = (title, page) => [
   { title: "Lag", numeric: true, value: (c) => c.not_copied_records || c.min_lag_records, cell: lagText },
   { title: "Behind", numeric: true, value: (c) => c.lag_ms, cell: behind },
   { title: "Halted", numeric: true, value: (c) => c.halted_partitions },
-  { title: "Size", numeric: true, value: (c) => c.size_bytes, cell: (c) => bytes(c.size_bytes) },
+  { title: "Size", numeric: true, value: (c) => c.size_bytes, cell: (c) => sizeOf(c.size_bytes, !c.size_known) },
 ];
 
 /** @type {Column<Skipped & {kind: string}>[]} */

@@ -1,6 +1,6 @@
 // Health in words, the nodes, the last failover and live traffic.
 import { chart } from "../lib/chart.js";
-import { cluster } from "../lib/cluster.js";
+import { cluster, ifCurrent } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
 import { byteRate, bytes, capital, duration, millis, number, plural, sentence, short } from "../lib/format.js";
 import { badge, conditionBadge, facts, href, icon, isOld, loaded, notice, toneOf } from "../lib/widgets.js";
@@ -14,6 +14,7 @@ export const VERDICT_TONES = { healthy: "good", degraded: "warn", unavailable: "
 /** @param {Overview} o */
 function healthText(o) {
   const sentences = o.node_list.filter((n) => n.state !== "running").map((n) => `Node ${n.node_id} is ${n.state.toLowerCase()}.`);
+  if (!o.metadata_changes) sentences.unshift("The cluster has no quorum.");
   if (o.verdict === "healthy") sentences.push("All nodes are up and all replicas are in sync.");
   if (o.verdict === "degraded" && o.problems.length === 0) sentences.push("Every partition has a leader and enough replicas in sync.");
   if (o.metadata_changes && o.voters > 1) {
@@ -23,7 +24,7 @@ function healthText(o) {
 }
 
 /** Without a quorum, a node may have no metadata at all. @param {Overview} o @param {number} count */
-const partitionCount = (o, count) => number(o.metadata_changes || o.partitions.total > 0 ? count : null);
+const partitionCount = (o, count) => number(o.metadata_changes || o.partitions.total > 0 ? ifCurrent(count) : null);
 
 /** @param {Overview} o */
 const health = (o) => h(`section.card.health.${VERDICT_TONES[o.verdict]}`, { "aria-label": "Health" },
@@ -37,6 +38,9 @@ const health = (o) => h(`section.card.health.${VERDICT_TONES[o.verdict]}`, { "ar
     "Under-replicated": partitionCount(o, o.partitions.under_replicated),
     Leaderless: partitionCount(o, o.partitions.leaderless),
   }));
+
+/** @param {ClusterNode} node */
+export const inSyncText = (node) => (ifCurrent(node.assigned) === null ? "–" : `${number(node.in_sync)} / ${number(node.assigned)}`);
 
 /** @param {IndirectNode} node */
 const reachText = (node) => (node.error === undefined ? "controller only" : `not reachable from this node (${node.error})`);
@@ -52,10 +56,10 @@ function nodeCard(node) {
       conditionBadge(node.condition)),
     h("p.summary", {}, `${node.host ?? "?"}:${node.port} · ${detail}`),
     facts({
-      Leaders: number(node.leaders),
-      "In sync": `${number(node.in_sync)} / ${number(node.assigned)}`,
+      Leaders: number(ifCurrent(node.leading)),
+      "In sync": inSyncText(node),
       ...(node.responded
-        ? { Data: bytes(node.disk_bytes), Free: bytes(node.storage.free_bytes ?? undefined), Uptime: duration(node.uptime_ms) }
+        ? { Data: bytes(ifCurrent(node.disk_bytes) ?? undefined), Free: bytes(node.storage.free_bytes ?? undefined), Uptime: duration(node.uptime_ms) }
         : { "Last seen": node.seen_age_ms === undefined ? "never" : `${duration(node.seen_age_ms)} ago` }),
     }));
 }

@@ -1,5 +1,5 @@
 // The metadata quorum, as each node sees it.
-import { cluster } from "../lib/cluster.js";
+import { cluster, ifCurrent } from "../lib/cluster.js";
 import { h } from "../lib/dom.js";
 import { capital, plural, sentence } from "../lib/format.js";
 import { table } from "../lib/table.js";
@@ -9,7 +9,7 @@ import { eventTable } from "./events.js";
 /** @param {number} id */
 export const nodeName = (id) => (id >= 0 ? `Node ${id}` : "None");
 
-/** @param {(node: UpNode) => string | number} value */
+/** @param {(node: UpNode) => string | number | null} value */
 const ifUp = (value) => (/** @type {ClusterNode} */ node) => (node.responded ? value(node) : null);
 
 /** @type {Column<ClusterNode>[]} */
@@ -31,7 +31,7 @@ const COLUMNS = [
   { title: "Last index", numeric: true, value: ifUp((n) => n.last_index) },
   { title: "Committed", numeric: true, value: ifUp((n) => n.commit_index) },
   { title: "Applied", numeric: true, value: ifUp((n) => n.applied_index) },
-  { title: "Partitions led", numeric: true, value: ifUp((n) => n.view.leaders) },
+  { title: "Partitions led", numeric: true, value: ifUp((n) => ifCurrent(n.view.leaders)) },
 ];
 
 export const viewsTable = () => table("Each node's own view", COLUMNS, { searchable: false });

@@ -1,7 +1,7 @@
 // The record browser, and the form that also starts a search.
 import { get, poll } from "../lib/api.js";
 import { h, withFields, withValue } from "../lib/dom.js";
-import { dateTime, plural } from "../lib/format.js";
+import { dateTime, number, plural } from "../lib/format.js";
 import { card, empty, href, loaded, notice } from "../lib/widgets.js";
 import { errorNotice, recordPage, RecordView } from "./record.js";
 import { Search, soughtBy, undecodedNotice } from "./search.js";
@@ -31,6 +31,12 @@ function formOf(params) {
   return form;
 }
 
+/** Where Older or Newer has led, from the page's address. @param {URLSearchParams} params @returns {Record<string, string> | undefined} */
+function positionOf(params) {
+  const [begin, end] = [params.get("begin"), params.get("end")];
+  return end ? { from: "newest", end } : begin ? { from: "oldest", begin } : undefined;
+}
+
 class RecordBrowser {
   /** @type {Resource<RecordPage>} */
   page = {};
@@ -52,7 +58,7 @@ class RecordBrowser {
     /** What the records were chosen by, which the form may no longer say. */
     this.shown = { ...this.form };
     if (params.has("live")) this.startTail();
-    else this.show(this.form);
+    else this.show(this.form, positionOf(params));
     addEventListener("produced", () => this.live || this.show(this.shown), { signal });
   }
 
@@ -61,6 +67,15 @@ class RecordBrowser {
     const chosen = Object.entries(form).filter(([name, value]) => value !== (CHOICES[name]?.[0][0] ?? ""));
     this.shown = form;
     history.replaceState(null, "", href("topics", { name: this.topic, ...Object.fromEntries(chosen), ...(this.live && { live: "1" }) }));
+  }
+
+  /** Each page gets its own address, for Back and for links. @param {"begin" | "end"} edge @param {string} at */
+  turn(edge, at) {
+    const params = new URLSearchParams(location.hash.split("?")[1]);
+    for (const name of ["begin", "end"]) params.delete(name);
+    params.set(edge, at);
+    history.pushState(null, "", href("topics", Object.fromEntries(params)));
+    this.load(positionOf(params) ?? {});
   }
 
   /** @param {Record<string, string>} params */
@@ -111,23 +126,25 @@ class RecordBrowser {
   startTail() {
     const { text, in: where, match } = this.form;
     const filter = text ? { text, in: where, match } : undefined;
+    const paused = this.tail;
     this.reset();
     this.partition = this.form.partition.trim();
-    const tail = (this.tail = new Tail({ topic: this.topic, ...(this.partition && { partition: this.partition }) }, filter));
+    const wanted = new Tail({ topic: this.topic, ...(this.partition && { partition: this.partition }) }, filter);
+    const tail = (this.tail = paused?.follows(wanted) ? paused : wanted);
     this.live = this.newestFirst = true;
     this.remember({ ...this.form, start: "newest", offset: "", time: "" });
     this.records.sought = filter && soughtBy(filter);
-    if (filter) this.page = {};
+    if (filter && tail !== paused) this.page = {};
     this.repeat(() => tail.step());
   }
 
-  /** @param {Record<string, string>} form */
-  show({ text, in: where, match, bound, start, partition, offset, time }) {
+  /** @param {Record<string, string>} form @param {Record<string, string>} [position] instead of the form's start */
+  show({ text, in: where, match, bound, start, partition, offset, time }, position) {
     this.partition = partition.trim();
     this.newestFirst = start === "newest";
     const from = { from: this.newestFirst ? "newest" : "oldest", ...(offset && { offset }), ...(time && { time }) };
     if (!text) {
-      this.load(from);
+      this.load(position ?? from);
       return;
     }
     const query = { topic: this.topic, ...(this.partition && { partition: this.partition }), ...from, text, in: where, match };
@@ -176,11 +193,11 @@ class RecordBrowser {
       this.records.formats(),
       h("button.button", {
         disabled: this.live || page.partitions.every((p) => p.begin <= p.log_start),
-        onclick: () => this.load({ from: "newest", end: offsets(page, "begin") }),
+        onclick: () => this.turn("end", offsets(page, "begin")),
       }, "Older"),
       h("button.button", {
         disabled: this.live || page.partitions.every((p) => p.end >= p.log_end),
-        onclick: () => this.load({ from: "oldest", begin: offsets(page, "end") }),
+        onclick: () => this.turn("begin", offsets(page, "end")),
       }, "Newer"),
     ];
   }
@@ -194,12 +211,14 @@ class RecordBrowser {
       errorNotice(errors),
       tail && undecodedNotice(tail.undecoded),
       tail && tail.behind > 0 && notice("info", `The filter is ${plural(tail.behind, "offset")} behind.`),
+      tail?.filter && tail.dropped > 0 && notice("info", `The page keeps the newest matches, and has dropped ${number(tail.dropped)}. A search finds them.`),
       omitted > 0 && notice("info", `This list leaves out ${plural(omitted, "partition")}. Enter their numbers to read them. A search reads all.`),
       card(unknown ? "Records" : plural(records.length, "record"), this.tools(page), records.length > 0
         ? this.records.table(records, () => this.live && this.pauseTail()) // or the record would scroll away
         : unknown ? empty("No record could be read")
           : tail?.filter ? empty("No match so far")
-            : empty(this.live ? "Waiting for records" : "No records here", ["Write some with ", h("code", {}, `kvorum produce ${this.topic}`)])),
+            : !this.live && page.partitions.some((p) => p.log_start < p.begin) ? empty("No records from here on", "The topic ends earlier. Choose Older to see its last records.")
+              : empty(this.live ? "Waiting for records" : "No records here", ["Write some with ", h("code", {}, `kvorum produce ${this.topic}`)])),
     ];
   }
 }

@@ -83,7 +83,7 @@ function aclsTab(signal, params) {
       principal !== null && notice("info", ["These are the ACLs of ", h("bdi", {}, principal), " and of all users. Super users need none. ",
         h("a", { href: href("security", { tab: "acls" }) }, "Show all")]),
       list(all.filter((acl) => principal === null || acl.principal === principal || acl.principal === "User:*"),
-        changeButton("add", "Add ACL", () => addAclForm(principal))),
+        changeButton("add", "Add ACL", () => addAclForm(principal, all))),
     ];
   });
 }
@@ -93,7 +93,7 @@ function quotasTab(signal) {
   /** @type {Resource<{quotas: Quota[]}>} */
   const quotas = poll(signal, () => get("quotas"));
   const list = table("Quotas on each broker", QUOTA_COLUMNS, { key: entityOf, none: addWith("No quotas", "kvorum quota set user:NAME produce=10M") });
-  return () => h("div.quotas", {}, loaded(quotas, (data) => list(data.quotas, changeButton("add", "Add quota", quotaForm))));
+  return () => h("div.quotas", {}, loaded(quotas, (data) => list(data.quotas, changeButton("add", "Add quota", () => quotaForm(undefined, data.quotas)))));
 }
 
 const TABS = Object.entries({ users: usersTab, acls: aclsTab, quotas: quotasTab });

@@ -19,6 +19,10 @@ export class Tail {
   behind = 0;
   pauseMs = 1000;
   started = false;
+  /** Records that have made room for newer ones. */
+  dropped = 0;
+  /** The last step, which may still run after a pause. @type {Promise<unknown>} */
+  running = Promise.resolve();
   /** Of the topic that the offsets belong to. @type {string | null | undefined} */
   topicId;
 
@@ -26,6 +30,11 @@ export class Tail {
   constructor(source, filter) {
     this.source = { ...source, limit: String(RECORDS_KEPT) };
     this.filter = filter;
+  }
+
+  /** @param {Tail} other */
+  follows(other) {
+    return JSON.stringify([this.source, this.filter]) === JSON.stringify([other.source, other.filter]);
   }
 
   /** Starts over if the topic has been deleted and created again.
@@ -36,7 +45,7 @@ export class Tail {
     const replaced = this.topicId && page.topic_id && page.topic_id !== this.topicId;
     this.topicId = page.topic_id;
     if (!replaced) return page;
-    Object.assign(this, new Tail(this.source, this.filter));
+    Object.assign(this, new Tail(this.source, this.filter), { running: this.running });
     return this.fetch(position);
   }
 
@@ -75,11 +84,19 @@ export class Tail {
     return { ...page, records: slice.records, errors: [...page.errors.filter((e) => e.retriable), ...slice.errors] };
   }
 
+  /** Steps never overlap, because each continues where the last one has ended. */
+  step() {
+    const step = this.running.then(() => this.read());
+    this.running = step.catch(() => undefined);
+    return step;
+  }
+
   /** @returns {Promise<RecordPage>} */
-  async step() {
+  async read() {
     this.pauseMs = 1000;
     const page = await (this.filter ? this.matches() : this.newest());
     if (page.partitions.length > 1) page.records.sort((a, b) => a.timestamp - b.timestamp);
+    this.dropped += Math.max(0, page.records.length + this.records.length - RECORDS_KEPT);
     this.records = [...page.records.reverse(), ...this.records].slice(0, RECORDS_KEPT);
     this.skipped = [...page.errors.filter((e) => !e.retriable), ...this.skipped].slice(0, RECORDS_KEPT);
     return { ...page, records: this.records, errors: [...page.errors.filter((e) => e.retriable), ...this.skipped] };

@@ -111,7 +111,7 @@ export function topicPage(signal, params) {
       found ? dated(topic, summary(found)) : !topic.error && h("div.card.loading.tiles"),
       h("nav.tabs", { "aria-label": "Topic" }, TABS.map(([tab]) =>
         h("a", { href: href("topics", { name, tab }), "aria-current": tab === current && "page" }, capital(tab)))),
-      topic.error instanceof HttpError && topic.error.status === 403 ? loaded(topic, () => null) : view(),
+      topic.error instanceof HttpError && [403, 404].includes(topic.error.status) ? loaded(topic, () => null) : view(),
     ];
   };
 }
