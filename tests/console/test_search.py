@@ -318,8 +318,8 @@ def test_committed_aborted_and_open(page, shop):
         expect(page.locator("td.outcome")).to_have_text(["", "Committed", "Aborted", "Open", "Aborted", "Committed"])
 
     page.goto(f"{shop.url()}/#/transactions")
-    expect(page.get_by_role("row", name=MARKUP).locator("td").nth(4)).to_contain_text(" s")
-    expect(page.get_by_role("row", name="quick").locator("td").nth(4)).to_have_text("–")
+    expect(page.get_by_role("region", name="Transactional producers").get_by_role("row", name=MARKUP).locator("td").nth(4)).to_contain_text(" s")
+    expect(page.get_by_role("region", name="Transactional producers").get_by_role("row", name="quick").locator("td").nth(4)).to_have_text("–")
 
     page.goto(f"{shop.url()}/#/topics?name=ledger&partition=0&record=5")
     expect(page.locator(".single .badge")).to_have_text("Open")
