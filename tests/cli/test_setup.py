@@ -8,6 +8,7 @@ import pytest
 import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives.serialization import Encoding
+from load import wait_until
 from pki import Authority
 
 KEYS = "[default]\naws_access_key_id = test-id\naws_secret_access_key = test/secret+\n"
@@ -334,3 +335,9 @@ def test_doctor_names_what_the_tutorials_cluster_lacks(new_shell):
     text = sh.run("kvorum doctor --timeout 60s")[1]
     assert "fewer than three replicas: alone" in text and re.search("records can be lost: .*weak", text)
     assert re.search("node 3 did not show whether all listeners use TLS\n.*when all nodes respond", text)
+
+    for node in 1, 2:
+        sh.cluster.broker(node).kill()
+    sh.cluster.broker(1).start()
+    text = wait_until("the lone node responds", lambda: sh.run("kvorum doctor --timeout 2s")[1])
+    assert "no node has current metadata" in text and not re.search("^ok ", text, re.MULTILINE)

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "broker/admin/report/client_text.h"
+#include "broker/admin/report/conditions.h"
 #include "broker/admin/report/weakness.h"
 #include "broker/cli/cmd/configs.h"
 #include "broker/cli/setup/doctor_private.h"
@@ -328,6 +329,17 @@ static void list_nodes(struct doctor *d)
     }
 }
 
+static void check_setup(struct doctor *d, int64_t gathering_ms)
+{
+    check_voters(d);
+    check_lists(d);
+    check_addresses(d);
+    check_zones(d);
+    check_clocks(d, gathering_ms);
+    doctor_check_access(d);
+    doctor_check_data(d);
+}
+
 int cli_doctor(struct cli_client *c, struct kb_arena *arena)
 {
     CLI_GAPS_EXCUSED; /* each finding says whether it is unknown */
@@ -339,13 +351,12 @@ int cli_doctor(struct cli_client *c, struct kb_arena *arena)
         d.findings = json_array();
         list_nodes(&d);
         check_health(&d);
-        check_voters(&d);
-        check_lists(&d);
-        check_addresses(&d);
-        check_zones(&d);
-        check_clocks(&d, gathering_ms);
-        doctor_check_access(&d);
-        doctor_check_data(&d);
+        if (cli_cluster_is_outdated(&d.cluster))
+            setup_finding_add(d.findings, "metadata", SETUP_UNKNOWN,
+                              "Start a majority of the voters, and repeat this.",
+                              "no node has current metadata, so nothing else was checked");
+        else
+            check_setup(&d, gathering_ms);
         add_unknowns(&d);
         setup_findings_print(c->args, d.findings);
         r = setup_findings_count(d.findings, SETUP_FAILED) > 0 ? CLI_UNHEALTHY : CLI_OK;
