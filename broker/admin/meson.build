@@ -4,6 +4,7 @@ admin_lib = static_library('admin', files(
     'client/assign.c',
     'client/calls.c',
     'client/client.c',
+    'client/configs.c',
     'client/conn.c',
     'client/consume_group.c',
     'client/consume_heartbeat.c',

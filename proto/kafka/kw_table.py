@@ -79,7 +79,8 @@ def define_errors(c, s):
     for f in s.fields:
         x = f'm->{f.name}'
         if f.name.endswith('error_code'):
-            c.add(f'if ({x} != 0) fn(arg, {x}, name);')
+            text = next((f'm->{o.name}' for o in s.fields if o.name == f.name.replace('code', 'message')), 'kw_str_null()')
+            c.add(f'if ({x} != 0) fn(arg, {x}, {text}, name);')
         elif f.is_struct and has_errors(f.struct):
             count = f'{x}_count' if f.array else f'({x} != NULL)' if f.pointer else '1'
             item = f'&{x}[i]' if f.array or f.pointer else f'&{x}'

@@ -4,7 +4,7 @@
 #include "proto/base/bytes.h"
 #include "proto/kafka/codec.h"
 
-typedef void kw_error_fn(void *arg, int16_t error, struct kw_str name);
+typedef void kw_error_fn(void *arg, int16_t error, struct kw_str message, struct kw_str name);
 
 /* Every generated message behind void pointers, for code that treats all alike. */
 enum kw_message_kind { KW_MESSAGE_REQUEST, KW_MESSAGE_RESPONSE, KW_MESSAGE_DATA };

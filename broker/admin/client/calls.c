@@ -107,7 +107,8 @@ const void *cli_call_response(struct cli_call *call, struct kb_arena *arena)
     if (call->result == 0 &&
         kc_unpack(call->api_->response, arena, body, CLI_ANSWER_BYTES_MAX, &message) < 0)
         call->result = -EPROTO;
-    (void)cli_failures_record(call->api_->key, call->host, call->result, message);
+    cli_failures_record(&(struct cli_request){CLI_ANY_NODE, call->api_->key, .result = call->result,
+                                              .response = message});
     return call->result == 0 ? message : NULL;
 }
 

@@ -167,7 +167,6 @@ static void on_response(void *arg, int result, const void *response)
 {
     struct cli_request *r = arg;
     ProtobufCMessage *message = NULL;
-    char where[32] = "the cluster";
     if (r->message != NULL && result == 0 &&
         kc_unpack(kc_private_api_of(r->message)->response, r->arena_,
                   *(const struct kb_view *)response, CLI_ARENA_BYTES, &message) < 0)
@@ -175,9 +174,8 @@ static void on_response(void *arg, int result, const void *response)
     r->result = result;
     r->response = r->message != NULL ? message : response;
     r->client_->received_ += result == 0;
-    if (r->node_id != CLI_ANY_NODE)
-        (void)snprintf(where, sizeof(where), "node %d", r->node_id);
-    if (cli_failures_record(r->api_key, where, result, r->response))
+    cli_failures_record(r);
+    if (result == 0 && !kw_error_retriable(r->error))
         cli_client_progress(r->client_);
 }
 
@@ -192,15 +190,18 @@ static int send_request(struct cli_client *c, const struct wire_call *call, stru
     return wire_send(r->peer_, call, &body);
 }
 
-/* Runs the loop once. False: the command's deadline or limit_ms has passed. */
+/* Runs the loop once, and meanwhile shows progress on a terminal. False: the command's deadline or
+ * limit_ms has passed. */
 static bool step(struct cli_client *c, uint64_t limit_ms)
 {
-    const bool is_long = c->received_ > 0 && cli_now_ms() >= c->began_ms_ + QUIET_MS &&
-                         c->deadline_ms == c->renewed_ms_ && !c->polls_;
-    const bool is_shown = is_long && !c->args->quiet && cli_progress_flash(c->received_);
+    const bool is_shown = c->received_ > 0 && cli_now_ms() >= c->began_ms_ + QUIET_MS &&
+                          c->deadline_ms == c->renewed_ms_ && !c->polls_ && !c->args->quiet &&
+                          cli_progress_width() > 0;
+    if (is_shown)
+        (void)fprintf(stderr, "\rworking: %" PRIu64 " responses", c->received_);
     const bool in_time = cli_loop_step(&c->loop_, MIN(limit_ms, c->deadline_ms));
     if (is_shown)
-        cli_progress_erase();
+        (void)fputs("\r\033[K", stderr);
     return in_time;
 }
 
@@ -209,6 +210,7 @@ static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_
                        size_t count, uint64_t patience_ms)
 {
     struct wire_peer *late = NULL;
+    bool retries = true;
     cli_client_prepare(c, requests, count);
     const uint64_t limit_ms = patience_ms != 0 ? cli_now_ms() + patience_ms : UINT64_MAX;
     c->call_mark_ = cli_gaps_mark();
@@ -222,7 +224,7 @@ static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_
                                        .arg = r};
         r->client_ = c;
         r->arena_ = arena;
-        cli_gaps_close_retried(r->api_key);
+        retries = cli_gaps_close_retried(r->api_key);
         if (r->result == 0)
             r->result = send_request(c, &call, r);
         if (r->result < 0)
@@ -235,7 +237,7 @@ static int call_within(struct cli_client *c, struct kb_arena *arena, struct cli_
     int first = 0;
     for (size_t i = 0; first == 0 && i < count; i++)
         first = requests[i].result;
-    c->retries_ &= cli_gaps_await_retry();
+    c->retries_ &= retries;
     return first;
 }
 

@@ -51,7 +51,10 @@ struct cli_request {
     /* The request has its own deadline, and is also repeated while the broker starts or is busy. */
     bool patient;
     struct cli_progress *line; /* cli_admin ends it before it prints; may be NULL */
+    int16_t expected[3];       /* errors in the response that are no failures */
     /* Results. */
+    int16_t error; /* the first failure in the response */
+    struct kw_str error_message;
     unsigned tries;  /* more than 1: an earlier one may have been carried out */
     int result;      /* 0, or a negative errno: -EPROTONOSUPPORT = the node does not speak it */
     int16_t version; /* the API version that was used; prepare sets it as well */
@@ -110,9 +113,23 @@ bool cli_client_pause(struct cli_client *c);
 /* Is it worth another attempt? For results of requests and for Kafka's errors. */
 bool cli_retriable(int result);
 
-/* failures.c: records a gap for a negative result, or for each error in the response. `where` names
- * the node. False if one of them may be temporary. */
-bool cli_failures_record(int16_t api_key, const char *where, int result, const void *response);
+/* failures.c: records a gap for a negative result or for each error in the response, and sets
+ * r->error. */
+void cli_failures_record(struct cli_request *r);
+
+/* ---- configs.c ---- */
+
+struct cli_topic_config {
+    struct kw_str topic;
+    const struct kw_describe_configs_response_result *all; /* in the arena; NULL: unknown */
+    const char *value;                                     /* of the key, likewise */
+};
+/* Asks any broker for one config of these topics, or with the key NULL for all configs. */
+void cli_configs_fetch(struct cli_client *c, struct kb_arena *arena, struct cli_topic_config *list,
+                       size_t count, const char *key);
+/* The same for one topic. Returns the value. */
+const char *cli_config_fetch(struct cli_client *c, struct kb_arena *arena, struct kw_str topic,
+                             const char *key);
 
 /* ---- offsets.c --------------------------------------------------------------------------------
  */

@@ -10,7 +10,7 @@ static const struct {
     {-1, KW_GROUP_ID_NOT_FOUND},
     {-1, KW_RESOURCE_NOT_FOUND},
     {-1, KW_TRANSACTIONAL_ID_NOT_FOUND},
-    {-1, KW_SECURITY_DISABLED},
+    {KW_API_DESCRIBE_ACLS, KW_SECURITY_DISABLED},
     {-1, KW_TOPIC_ALREADY_EXISTS},
     {-1, KW_ELECTION_NOT_NEEDED},
     {KW_API_METADATA, KW_UNKNOWN_TOPIC_OR_PARTITION},
@@ -22,37 +22,38 @@ static const struct {
     {KW_API_DESCRIBE_LOG_DIRS, KW_KAFKA_STORAGE_ERROR},
 };
 
-struct findings {
-    int16_t api_key;
-    const char *request, *where;
-    bool may_pass; /* a failure was temporary */
-};
-
-static void add(void *arg, int16_t error, struct kw_str name)
+static void add(void *arg, int16_t error, struct kw_str message, struct kw_str name)
 {
-    struct findings *f = arg;
-    for (size_t i = 0; i < sizeof(facts) / sizeof(facts[0]); i++) {
-        if (facts[i].error == error && (facts[i].api_key < 0 || facts[i].api_key == f->api_key))
+    struct cli_request *r = arg;
+    const struct kc_private_api *own = kc_private_api_find(r->api_key);
+    char node[32] = "";
+    for (size_t i = 0; r->result == 0 && i < sizeof(facts) / sizeof(facts[0]); i++) {
+        if (facts[i].error == error && (facts[i].api_key < 0 || facts[i].api_key == r->api_key))
             return;
     }
-    f->may_pass |= kw_error_retriable(error);
-    cli_gap_add(f->api_key, error, "%s to %s%s%.*s: %s (%s)", f->request, f->where,
-                name.size > 0 ? ", for " : "", CLI_STR(name), kw_error_message(error),
-                kw_error_name(error));
+    if (r->result == 0 &&
+        (error == r->expected[0] || error == r->expected[1] || error == r->expected[2]))
+        return;
+    if (r->error == KW_NONE) {
+        r->error = error;
+        r->error_message = message;
+    }
+    if (r->node_id != CLI_ANY_NODE)
+        (void)snprintf(node, sizeof(node), " to node %d", r->node_id);
+    cli_gap_add(r->api_key, r->result < 0 ? r->result : error, "%s%s%s%.*s: %s",
+                own != NULL ? own->request->short_name : kw_api_find(r->api_key)->name, node,
+                name.size > 0 ? " for " : "", CLI_STR(name),
+                r->result < 0 ? cli_result_text(r->result) : kw_error_name(error));
 }
 
-bool cli_failures_record(int16_t api_key, const char *where, int result, const void *response)
+void cli_failures_record(struct cli_request *r)
 {
-    const struct kc_private_api *own = kc_private_api_find(api_key);
-    const struct kw_message *m = kw_message_of(api_key, KW_MESSAGE_RESPONSE);
-    struct findings f = {api_key,
-                         own != NULL ? own->request->short_name : kw_api_find(api_key)->name, where,
-                         result < 0};
-    if (result < 0)
-        cli_gap_add(api_key, result, "%s to %s: %s", f.request, where, cli_result_text(result));
-    else if (own != NULL && kc_response_error(response) != KW_NONE)
-        add(&f, (int16_t)kc_response_error(response), kw_str_null());
-    else if (own == NULL && m->errors != NULL)
-        m->errors(response, kw_str_null(), add, &f);
-    return !f.may_pass;
+    const struct kw_message *m = kw_message_of(r->api_key, KW_MESSAGE_RESPONSE);
+    r->error = KW_NONE;
+    if (r->result < 0)
+        add(r, KW_NONE, kw_str_null(), kw_str_null());
+    else if (m == NULL && kc_response_error(r->response) != KW_NONE)
+        add(r, (int16_t)kc_response_error(r->response), kw_str_null(), kw_str_null());
+    else if (m != NULL && m->errors != NULL)
+        m->errors(r->response, kw_str_null(), add, r);
 }

@@ -75,12 +75,6 @@ find_answer(const struct kw_list_offsets_response *r, const struct cli_offset *o
     return NULL;
 }
 
-static void add_gap(const struct cli_offset *o, const char *why)
-{
-    cli_gap_add(KW_API_LIST_OFFSETS, o->result, "ListOffsets for %.*s-%d: %s", CLI_STR(o->topic),
-                o->partition, why);
-}
-
 static void take_answers(struct cli_offset *list, const int32_t *routes, size_t count,
                          int32_t route, const struct cli_request *r)
 {
@@ -93,8 +87,6 @@ static void take_answers(struct cli_offset *list, const int32_t *routes, size_t 
         if (r->result == 0)
             p = find_answer(r->response, o, &at);
         o->result = r->result < 0 ? r->result : p == NULL ? -EPROTO : p->error_code;
-        if (r->result == 0 && p == NULL)
-            add_gap(o, "the response lacks it");
         if (o->result != 0)
             continue;
         o->offset = p->offset;
@@ -129,10 +121,12 @@ static void fetch_once(struct cli_client *c, struct kb_arena *arena, struct cli_
     for (int32_t k = 0; k < n; k++)
         take_answers(list, routes, count, k, &requests[k]);
     for (size_t i = 0; i < count; i++) {
-        if (open_of(&list[i])) {
-            list[i].result = KW_LEADER_NOT_AVAILABLE;
-            add_gap(&list[i], "it has no leader. See: kvorum status");
-        }
+        const bool is_open = open_of(&list[i]);
+        list[i].result = is_open ? KW_LEADER_NOT_AVAILABLE : list[i].result;
+        if (is_open || list[i].result == -EPROTO)
+            cli_gap_add(KW_API_LIST_OFFSETS, list[i].result,
+                        "No leader has told the offsets of %.*s-%d. See: kvorum status",
+                        CLI_STR(list[i].topic), list[i].partition);
     }
     (void)kb_free(requests);
     (void)kb_free(sizes);

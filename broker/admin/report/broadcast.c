@@ -19,7 +19,7 @@ static int call_all(struct cli_client *c, struct kb_arena *arena, struct cli_bro
     }
     int result = cli_client_call(c, arena, b->calls, brokers);
     for (size_t i = 0; i < brokers; i++) {
-        int one = b->calls[i].result < 0 ? b->calls[i].result : b->error_of(b->calls[i].response);
+        int one = b->calls[i].result < 0 ? b->calls[i].result : b->calls[i].error;
         if (one != 0) {
             *ret_failed = b->calls[i];
             result = one;

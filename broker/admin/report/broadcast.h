@@ -7,7 +7,6 @@
 struct cli_broadcast {
     const char *things; /* for messages: "groups" */
     struct cli_request request;
-    int16_t (*error_of)(const void *response);
     /* Results, in the arena: one per broker. A response may be NULL. */
     struct cli_request *calls;
     size_t count;

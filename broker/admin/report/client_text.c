@@ -261,14 +261,24 @@ int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
     return r == 0 ? CLI_OK : cli_client_fail(c, what, request);
 }
 
+int cli_admin_checked(struct cli_client *c, struct kb_arena *arena, const char *what,
+                      struct cli_request *r)
+{
+    const int code = cli_admin(c, arena, what, r);
+    return code != CLI_OK ? code : cli_kafka_check(what, r->error, r->error_message);
+}
+
+int cli_send(struct cli_client *c, struct kb_arena *arena, const char *what, struct cli_request *r)
+{
+    if (r->node_id == CLI_ANY_NODE)
+        return cli_admin(c, arena, what, r);
+    return cli_client_call(c, arena, r, 1) < 0 ? cli_client_fail(c, what, r) : CLI_OK;
+}
+
 int cli_private_call(struct cli_client *c, struct kb_arena *arena, const char *what,
                      struct cli_request *r)
 {
-    int code = CLI_OK;
-    if (r->node_id == CLI_ANY_NODE)
-        code = cli_admin(c, arena, what, r);
-    else if (cli_client_call(c, arena, r, 1) < 0)
-        code = cli_client_fail(c, what, r);
+    const int code = cli_send(c, arena, what, r);
     if (code != CLI_OK || kc_response_error(r->response) == KW_NONE)
         return code;
     return cli_kafka_fail(what, (int16_t)kc_response_error(r->response),

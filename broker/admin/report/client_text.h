@@ -53,7 +53,12 @@ int cli_partition_missing(const char *topic, int64_t partition, int32_t partitio
 /* Send an admin command to any node and tell what went wrong. CLI_OK or the exit code. */
 int cli_admin(struct cli_client *c, struct kb_arena *arena, const char *what,
               struct cli_request *request);
-/* The same for one of Kvorum's own requests, to r->node_id. An error in the response is a failure
+/* The same, but r->error is a failure too. */
+int cli_admin_checked(struct cli_client *c, struct kb_arena *arena, const char *what,
+                      struct cli_request *r);
+/* cli_admin, but to r->node_id. */
+int cli_send(struct cli_client *c, struct kb_arena *arena, const char *what, struct cli_request *r);
+/* The same for one of Kvorum's own requests. An error in the response is a failure
  * too. With CLI_OK, r->response is set. */
 int cli_private_call(struct cli_client *c, struct kb_arena *arena, const char *what,
                      struct cli_request *r);

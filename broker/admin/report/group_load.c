@@ -131,19 +131,13 @@ static int by_name(const void *a, const void *b)
     return kw_str_compare(x->group->group_id, y->group->group_id);
 }
 
-static int16_t list_error(const void *response)
-{
-    return ((const struct kw_list_groups_response *)response)->error_code;
-}
-
 int cli_groups_list(struct cli_client *c, struct kb_arena *arena, struct cli_listed_group **ret,
                     size_t *ret_count)
 {
     struct kw_list_groups_request request;
     struct cli_broadcast b = {
         .things = "groups",
-        .request = {.api_key = KW_API_LIST_GROUPS, .version_cap = LIST_CAP, .request = &request},
-        .error_of = list_error};
+        .request = {.api_key = KW_API_LIST_GROUPS, .version_cap = LIST_CAP, .request = &request}};
     size_t total = 0;
     *ret_count = 0;
     kw_list_groups_request_init(&request);

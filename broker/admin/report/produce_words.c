@@ -5,7 +5,7 @@
 #include "broker/admin/report/causes.h"
 #include "broker/admin/report/client_text.h"
 
-enum { UNKNOWN_TOPIC_MS = 1000, CHECK_MS = 100, RESOURCE_TOPIC = 2, MIB = 1 << 20 };
+enum { UNKNOWN_TOPIC_MS = 1000, CHECK_MS = 100, MIB = 1 << 20 };
 
 /* ---- topics ------------------------------------------------------------------------------------
  */
@@ -166,27 +166,15 @@ static void tell_replicas(const struct cli_args *args, const struct cli_topic *t
 static int64_t topic_limit(const struct cli_args *args, const char *topic, const char *name)
 {
     CLI_GAPS_EXCUSED; /* only for advice */
-    struct kw_str key = kw_str_of(name);
-    struct kw_describe_configs_request_resource resource = {.resource_type = RESOURCE_TOPIC,
-                                                            .resource_name = kw_str_of(topic),
-                                                            .configuration_keys = &key,
-                                                            .configuration_keys_count = 1};
-    const struct kw_describe_configs_request request = {.resources = &resource,
-                                                        .resources_count = 1};
-    struct cli_request call = {.api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
     struct cli_client c;
     struct kb_arena arena;
     int64_t limit = -1;
     kb_arena_init(&arena, CLI_ARENA_BYTES);
     bool opened = cli_client_open(&c, args) == 0;
     c.deadline_ms = cli_now_ms() + cli_security_node_timeout_ms(args->security);
-    if (opened && cli_client_ask(&c, &arena, &call) == 0) {
-        const struct kw_describe_configs_response *got = call.response;
-        char text[24] = "";
-        if (got->results_count == 1 && got->results[0].configs_count == 1)
-            (void)snprintf(text, sizeof(text), "%.*s", CLI_STR(got->results[0].configs[0].value));
+    const char *text = opened ? cli_config_fetch(&c, &arena, kw_str_of(topic), name) : NULL;
+    if (text != NULL)
         (void)cli_parse_number(text, 0, INT64_MAX, &limit);
-    }
     kb_arena_release(&arena);
     cli_client_release(&c);
     return limit;

@@ -81,6 +81,7 @@ int cli_trash_load(struct cli_client *c, struct kb_arena *arena, const char *con
         const Kvorum__TrashResponse *response = got[i].response;
         ret->ids[i] = c->metadata->brokers[i].node_id;
         ret->brokers[i] = is_usable(response) && response->error == KW_NONE ? response : NULL;
+        ret->partial |= ret->brokers[i] == NULL;
     }
     return CLI_OK;
 }

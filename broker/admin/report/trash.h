@@ -23,6 +23,7 @@ struct cli_trash {
     const Kvorum__TrashResponse **brokers; /* NULL: no response */
     int32_t *ids;
     size_t count;
+    bool partial; /* one of them is NULL */
 };
 /* Also describes the live topics of these names. */
 int cli_trash_load(struct cli_client *c, struct kb_arena *arena, const char *const *names,

@@ -4,11 +4,6 @@
 #include "broker/admin/report/broadcast.h"
 #include "broker/admin/report/txn.h"
 
-static int16_t list_error(const void *response)
-{
-    return ((const struct kw_list_transactions_response *)response)->error_code;
-}
-
 static int by_id(const void *a, const void *b)
 {
     const struct cli_listed_txn *x = a, *y = b;
@@ -20,8 +15,7 @@ int cli_txns_list(struct cli_client *c, struct kb_arena *arena, int64_t producer
 {
     struct kw_list_transactions_request rq;
     struct cli_broadcast b = {.things = "transactions",
-                              .request = {.api_key = KW_API_LIST_TRANSACTIONS, .request = &rq},
-                              .error_of = list_error};
+                              .request = {.api_key = KW_API_LIST_TRANSACTIONS, .request = &rq}};
     size_t total = 0, count = 0;
     kw_list_transactions_request_init(&rq);
     rq.producer_id_filters = &producer_id;
@@ -64,7 +58,7 @@ static int call_coordinator(struct cli_client *c, struct kb_arena *arena, const 
             break;
         result = cli_client_call(c, arena, r, 1);
         if (result == 0)
-            result = error_of(r->response);
+            result = error_of != NULL ? error_of(r->response) : r->error;
     } while (result != 0 && (cli_retriable(result) || result == KW_CONCURRENT_TRANSACTIONS) &&
              cli_client_pause(c));
     if (result == KW_TRANSACTIONAL_ID_NOT_FOUND) {
@@ -101,11 +95,6 @@ int cli_txn_load(struct cli_client *c, struct kb_arena *arena, const char *id, s
     return CLI_OK;
 }
 
-static int16_t init_error(const void *response)
-{
-    return ((const struct kw_init_producer_id_response *)response)->error_code;
-}
-
 int cli_txn_fence(struct cli_client *c, struct kb_arena *arena, const char *id, int32_t timeout_ms)
 {
     struct kw_init_producer_id_request rq;
@@ -113,5 +102,5 @@ int cli_txn_fence(struct cli_client *c, struct kb_arena *arena, const char *id, 
     kw_init_producer_id_request_init(&rq);
     rq.transactional_id = kw_str_of(id);
     rq.transaction_timeout_ms = timeout_ms;
-    return call_coordinator(c, arena, "abort", id, &call, init_error);
+    return call_coordinator(c, arena, "abort", id, &call, NULL);
 }

@@ -59,10 +59,9 @@ bool cli_gaps_excuse(uint64_t mark)
     return drop(mark, 0, -1);
 }
 
-void cli_gaps_expect(uint64_t mark, int result)
+bool cli_gaps_expect(uint64_t mark, int result)
 {
-    KB_ASSERT(result != 0);
-    (void)drop(mark, result, -1);
+    return drop(mark, result, -1);
 }
 
 bool cli_gaps_announce_retry(uint64_t mark, bool (*test)(int result))
@@ -73,17 +72,13 @@ bool cli_gaps_announce_retry(uint64_t mark, bool (*test)(int result))
     return any;
 }
 
-void cli_gaps_close_retried(int16_t api_key)
+bool cli_gaps_close_retried(int16_t api_key)
 {
+    bool others = false;
     (void)drop(0, 0, api_key);
-}
-
-bool cli_gaps_await_retry(void)
-{
-    bool any = false;
     for (size_t i = 0; i < gaps_count; i++)
-        any |= gaps[i].retried;
-    return any;
+        others |= gaps[i].retried;
+    return others;
 }
 
 int cli_gaps_verdict(const struct cli_args *args, int code)

@@ -1,8 +1,6 @@
 #ifndef CLI_GAPS_H
 #define CLI_GAPS_H
 
-#include <stdint.h>
-
 #include "broker/admin/util/args.h"
 
 /* Decides whether a result is complete. The client records a gap for each request, and each item of
@@ -18,8 +16,8 @@ void cli_gap_add(int16_t api_key, int result, const char *format, ...)
 /* Drops the gaps since the mark, because the caller shows those values as unknown, or needs them
  * only for advice. Returns whether there were any. */
 bool cli_gaps_excuse(uint64_t mark);
-/* Drops only those with this result, which the caller has expected. */
-void cli_gaps_expect(uint64_t mark, int result);
+/* The same only for those with this result, which the caller has expected. */
+bool cli_gaps_expect(uint64_t mark, int result);
 static inline void cli_gaps_excuse_at(const uint64_t *mark)
 {
     (void)cli_gaps_excuse(*mark);
@@ -31,8 +29,7 @@ static inline void cli_gaps_excuse_at(const uint64_t *mark)
 /* For the client. A retry is announced for the gaps since the mark whose result passes the test;
  * false if there are none. The next request of the same API closes them, and records its own. */
 bool cli_gaps_announce_retry(uint64_t mark, bool (*test)(int result));
-void cli_gaps_close_retried(int16_t api_key);
-bool cli_gaps_await_retry(void);
+bool cli_gaps_close_retried(int16_t api_key); /* whether others still wait for their retry */
 
 /* Ends a result, and forgets its gaps. Returns `code`, unless that is CLI_OK and a gap is left: it
  * then prints the first one, and returns its exit code. */

@@ -9,8 +9,7 @@
 
 enum { BAR_CELLS = 12, LINE_EVERY_MS = 5000, POLL_MS = 200 };
 
-/* 0 if stderr cannot be redrawn. */
-static size_t terminal_width(void)
+size_t cli_progress_width(void)
 {
     struct winsize size = {0};
     const char *term = getenv("TERM");
@@ -21,7 +20,7 @@ static size_t terminal_width(void)
 
 void cli_progress_draw(struct cli_progress *p, const struct kb_buf *text)
 {
-    size_t width = terminal_width();
+    size_t width = cli_progress_width();
     if (width > 0) {
         KB_SCOPED_BUF line = {0};
         kw_escape_controls((struct kw_str){(const char *)text->data, (int32_t)text->size}, &line);
@@ -39,17 +38,6 @@ void cli_progress_end(struct cli_progress *p)
     if (p->is_open)
         (void)fputc('\n', stderr);
     p->is_open = false;
-}
-
-bool cli_progress_flash(uint64_t responses)
-{
-    return terminal_width() > 0 &&
-           fprintf(stderr, "\rworking: %" PRIu64 " responses\033[K", responses) > 0;
-}
-
-void cli_progress_erase(void)
-{
-    (void)fputs("\r\033[K", stderr);
 }
 
 void cli_progress_bar(int64_t percent, struct kb_buf *ret)

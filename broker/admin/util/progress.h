@@ -16,10 +16,8 @@ struct cli_progress {
 void cli_progress_draw(struct cli_progress *p, const struct kb_buf *text);
 /* End the line, before anything else is printed. */
 void cli_progress_end(struct cli_progress *p);
-/* On a terminal, show how many responses have arrived, and return true. Erase that before anything
- * else is printed. */
-bool cli_progress_flash(uint64_t responses);
-void cli_progress_erase(void);
+/* The width of the terminal, or 0 if stderr cannot be redrawn. */
+size_t cli_progress_width(void);
 /* Append "[####--------] 37%". */
 void cli_progress_bar(int64_t percent, struct kb_buf *ret);
 

@@ -14,7 +14,6 @@ int apply_ask(struct cli_client *c, struct kb_arena *arena, const char *what, in
               const void *request, const void **ret)
 {
     struct cli_request call = {.api_key = api_key, .request = request};
-    cli_client_renew(c);
     int r = cli_admin(c, arena, what, &call);
     *ret = call.response;
     return r;
@@ -73,7 +72,6 @@ static int list_topics(struct cli_client *c, struct kb_arena *arena,
     const char **names = APPLY_ARRAY(arena, const char *, count);
     for (size_t i = 0; i < count; i++)
         names[i] = named->lists[APPLY_TOPICS].items[i].name;
-    cli_client_renew(c);
     failed.result = cli_client_refresh(c, names, named != NULL ? (int32_t)count : -1);
     if (failed.result < 0)
         return cli_client_fail(c, "cannot list topics", &failed);
@@ -179,7 +177,6 @@ static int load_topic_names(struct cli_client *c, struct apply_state *s)
 static int load_users(struct cli_client *c, struct kb_arena *arena, struct apply_state *s)
 {
     const struct kw_describe_user_scram_credentials_response *got = NULL;
-    cli_client_renew(c);
     int r = cli_users_describe(c, arena, NULL, 0, &got);
     for (int32_t i = 0; r == CLI_OK && i < got->results_count; i++) {
         const struct kw_describe_user_scram_credentials_response_result *u = &got->results[i];
@@ -245,7 +242,6 @@ static int load_quotas(struct cli_client *c, struct kb_arena *arena, struct appl
 {
     const struct kw_describe_client_quotas_request all = {0};
     const struct kw_describe_client_quotas_response *got = NULL;
-    cli_client_renew(c);
     int r = cli_quotas_describe(c, arena, &all, &got);
     for (int32_t i = 0; r == CLI_OK && i < got->entries_count; i++)
         take_quota(s, &got->entries[i]);
@@ -256,7 +252,6 @@ static int load_acls(struct cli_client *c, struct kb_arena *arena, struct apply_
 {
     static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
     struct cli_acl_list list = {0};
-    cli_client_renew(c);
     int r = cli_acls_describe(c, arena, &any, &list);
     for (size_t i = 0; i < list.count; i++)
         (void)apply_add_acl(s, list.items[i], 0);
@@ -294,7 +289,6 @@ static bool needs_acls(struct cli_client *c, struct kb_arena *arena, unsigned ki
 {
     if (has(kinds, APPLY_PRINCIPALS))
         return true;
-    cli_client_renew(c);
     bool prunes = c->args->access.prune && (has(kinds, APPLY_RESOURCES) || has(kinds, APPLY_OWNED));
     return (has(kinds, APPLY_ACLS) || prunes || may_describe) && !cli_acls_are_disabled(c, arena);
 }

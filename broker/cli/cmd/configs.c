@@ -115,10 +115,9 @@ int cli_configs_describe(struct cli_client *c, struct kb_arena *arena,
                    resource->name);
     cli_client_prepare(c, &r, 1);
     request.include_documentation = details && r.version >= 3;
-    int result = resource->node_id == CLI_ANY_NODE ? cli_client_ask(c, arena, &r)
-                                                   : cli_client_call(c, arena, &r, 1);
-    if (result < 0)
-        return cli_client_fail(c, what, &r);
+    const int result = cli_send(c, arena, what, &r);
+    if (result != CLI_OK)
+        return result;
     const struct kw_describe_configs_response *got = r.response;
     if (got->results_count != 1)
         return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
@@ -285,58 +284,65 @@ static int send_change(struct cli_client *c, struct kb_arena *arena,
                        const struct cli_config_resource *target, const char *const *entries,
                        size_t count, bool validate_only)
 {
-    struct kw_incremental_alter_configs_request request;
-    struct kw_incremental_alter_configs_request_resource resource;
-    struct cli_request r = {.api_key = KW_API_INCREMENTAL_ALTER_CONFIGS,
-                            .request = &request,
-                            .node_id = target->node_id};
+    struct kw_incremental_alter_configs_request_config *configs = kb_new_array(typeof(*configs),
+                                                                               count);
+    const size_t n = target->topics != NULL ? json_object_size(target->topics) : 1;
+    struct kw_incremental_alter_configs_request_resource *resources =
+        kb_new_array(typeof(*resources), n);
+    struct cli_topic_config *changed = kb_new_array(typeof(*changed), n);
+    const struct kw_incremental_alter_configs_request request = {
+        .resources = resources, .resources_count = (int32_t)n, .validate_only = validate_only};
+    struct cli_request r = {target->node_id, KW_API_INCREMENTAL_ALTER_CONFIGS, .request = &request};
+    void *it = json_object_iter(target->topics);
+    size_t done = 0;
     char what[320];
-    kw_incremental_alter_configs_request_init(&request);
-    kw_incremental_alter_configs_request_resource_init(&resource);
-    request.validate_only = validate_only;
-    request.resources = &resource;
-    request.resources_count = 1;
-    resource.resource_type = target->type;
-    resource.resource_name = kw_str_of(is_all_brokers(target) ? "" : target->name);
-    resource.configs = kb_arena_new_array(arena, struct kw_incremental_alter_configs_request_config,
-                                          count);
     for (size_t i = 0; i < count; i++) {
-        struct kw_incremental_alter_configs_request_config *w =
-            &resource.configs[resource.configs_count++];
-        kw_incremental_alter_configs_request_config_init(w);
-        w->config_operation = strchr(entries[i], '=') != NULL ? OPERATION_SET : OPERATION_DELETE;
-        w->name = kw_str_of(entries[i]);
-        w->value = kw_str_null();
-        if (w->config_operation == OPERATION_SET)
-            cli_split_config(entries[i], &w->name, &w->value);
+        configs[i].config_operation = strchr(entries[i], '=') != NULL ? OPERATION_SET
+                                                                      : OPERATION_DELETE;
+        configs[i].name = kw_str_of(entries[i]);
+        if (configs[i].config_operation == OPERATION_SET)
+            cli_split_config(entries[i], &configs[i].name, &configs[i].value);
+    }
+    for (size_t i = 0; i < n; i++, it = json_object_iter_next(target->topics, it)) {
+        const char *name = it != NULL               ? json_object_iter_key(it)
+                           : is_all_brokers(target) ? ""
+                                                    : target->name;
+        resources[i] = (typeof(*resources)){target->type, kw_str_of(name), configs, (int32_t)count};
     }
     (void)snprintf(what, sizeof(what), "cannot change the configs of \"%s\"", target->name);
-    int result = CLI_OK;
-    if (target->node_id == CLI_ANY_NODE)
-        result = cli_admin(c, arena, what, &r);
-    else if (cli_client_call(c, arena, &r, 1) < 0)
-        result = cli_client_fail(c, what, &r);
-    if (result != CLI_OK)
-        return result;
+    int result = cli_send(c, arena, what, &r);
     const struct kw_incremental_alter_configs_response *got = r.response;
-    if (got->responses_count != 1)
-        return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    if (got->responses[0].error_code == KW_NONE)
-        return CLI_OK;
-    if (got->responses[0].error_code == KW_INVALID_CONFIG && target->type == CLI_CONFIG_TOPIC &&
-        tell_unknown(c, what, target->name, entries, count))
-        return CLI_FAILED;
-    return cli_kafka_fail(what, got->responses[0].error_code, got->responses[0].error_message);
+    if (result == CLI_OK && (size_t)got->responses_count != n)
+        result = cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
+    for (size_t i = 0; result == CLI_OK && i < n; i++) {
+        const struct kw_incremental_alter_configs_response_topic *one = &got->responses[i];
+        const char *name = target->topics == NULL
+                               ? target->name
+                               : kb_arena_printf(arena, "%.*s", CLI_STR(one->resource_name));
+        (void)snprintf(what, sizeof(what), "cannot change the configs of \"%s\"", name);
+        const bool is_told = one->error_code == KW_INVALID_CONFIG &&
+                             target->type == CLI_CONFIG_TOPIC &&
+                             tell_unknown(c, what, name, entries, count);
+        const int code = is_told ? CLI_FAILED
+                                 : cli_kafka_check(what, one->error_code, one->error_message);
+        if (code == CLI_OK)
+            changed[done++].topic = one->resource_name;
+        else if (json_object_set_new(target->topics, name, json_integer(code)) < 0)
+            result = code;
+    }
+    if (!validate_only && target->type == CLI_CONFIG_TOPIC)
+        cli_local_retention_check_altered(c, arena, changed, done, entries, count);
+    (void)kb_free(changed);
+    (void)kb_free(resources);
+    (void)kb_free(configs);
+    return result;
 }
 
 int cli_configs_change(struct cli_client *c, struct kb_arena *arena,
                        const struct cli_config_resource *target, const char *const *entries,
                        size_t count)
 {
-    int r = send_change(c, arena, target, entries, count, false);
-    if (r == CLI_OK && target->type == CLI_CONFIG_TOPIC)
-        cli_local_retention_check_altered(c, arena, target->name, entries, count);
-    return r;
+    return send_change(c, arena, target, entries, count, false);
 }
 
 int cli_configs_validate(struct cli_client *c, struct kb_arena *arena,

@@ -19,6 +19,9 @@ struct cli_config_resource {
     int8_t type;
     const char *name; /* borrowed; the broker "all" stands for the defaults of all brokers */
     int32_t node_id;  /* the broker to ask, or CLI_ANY_NODE */
+    /* For a change, instead of the name: an object whose keys are topics. The value of each one
+     * that refuses becomes its exit code. */
+    json_t *topics;
 };
 
 /* Read a kind and a name from the command's operands, starting at this index. */

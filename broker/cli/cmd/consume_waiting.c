@@ -20,27 +20,6 @@ static void choose(void *arg, struct kw_str topic, int32_t partition)
         s->chosen[i] |= partition < 0 || partition == i;
 }
 
-/* -1 if it is unknown, as it is to a user who may not describe the configs. */
-static int64_t delay_ms_of(struct cli_client *c, struct kb_arena *arena, struct kw_str topic)
-{
-    enum { RESOURCE_TOPIC = 2 };
-    struct kw_str key = KW_STR("kvorum.delivery.delay.ms");
-    struct kw_describe_configs_request_resource resource = {.resource_type = RESOURCE_TOPIC,
-                                                            .resource_name = topic,
-                                                            .configuration_keys = &key,
-                                                            .configuration_keys_count = 1};
-    const struct kw_describe_configs_request request = {.resources = &resource,
-                                                        .resources_count = 1};
-    struct cli_request r = {.api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
-    if (cli_client_ask(c, arena, &r) < 0)
-        return -1;
-    const struct kw_describe_configs_response *got = r.response;
-    if (got->results_count != 1 || got->results->configs_count != 1)
-        return -1;
-    const char *text = kb_arena_printf(arena, "%.*s", CLI_STR(got->results->configs->value));
-    return text != NULL ? strtoll(text, NULL, 10) : -1;
-}
-
 /* -1 if it is unknown. */
 static int64_t last_append_ms(struct cli_client *c, struct kb_arena *arena,
                               const struct cli_offset *end)
@@ -77,7 +56,8 @@ static void report_ends(struct cli_client *c, struct kb_arena *arena, const stru
     }
     if (waiting == 0)
         return;
-    int64_t delay_ms = delay_ms_of(c, arena, ends->topic);
+    const char *delay = cli_config_fetch(c, arena, ends->topic, "kvorum.delivery.delay.ms");
+    int64_t delay_ms = delay != NULL ? strtoll(delay, NULL, 10) : -1;
     bool known = last_ms >= 0 && delay_ms >= 0 && last_ms <= INT64_MAX - delay_ms;
     cli_error("the delayed topic \"%.*s\" has %" PRIu64 " waiting record%s%s%s. To read ahead, add "
               "--include-waiting",

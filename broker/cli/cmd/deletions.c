@@ -73,7 +73,7 @@ static bool describe_on(const struct survey *s, int32_t node_id, struct topic *t
             if (!kw_str_equal(got->results[i].resource_name, topics[k].metadata->name))
                 continue;
             cli_cleanup_change_add(s->change, &got->results[i], &topics[k].cleanup);
-            topics[k].described = true;
+            topics[k].described = topics[k].metadata->error_code == KW_NONE;
         }
     }
     (void)kb_free(request.resources);
@@ -95,13 +95,6 @@ static void describe_topics(const struct survey *s)
 
 /* ---- sizes ---- */
 
-static int by_partition(const void *a, const void *b)
-{
-    const Kvorum__StatusPartition *x = *(void *const *)a;
-    const Kvorum__StatusPartition *y = *(void *const *)b;
-    return cli_partition_compare(kw_str_of(x->topic), x->index, kw_str_of(y->topic), y->index);
-}
-
 static void gather_status(struct survey *s, json_t *names)
 {
     if (json_object_size(names) == 1)
@@ -117,7 +110,7 @@ static void gather_status(struct survey *s, json_t *names)
         }
     }
     if (s->led_count > 0)
-        qsort(s->led, s->led_count, sizeof(void *), by_partition);
+        qsort(s->led, s->led_count, sizeof(void *), cli_status_order);
 }
 
 static int compare_with_offset(const void *key, const void *item)

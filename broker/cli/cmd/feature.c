@@ -104,11 +104,7 @@ static int send_updates(struct cli_client *c, struct kb_arena *arena,
     cli_client_renew(c);
     rq->timeout_ms = cli_server_timeout_ms(c);
     rq->validate_only = validate_only;
-    int r = cli_admin(c, arena, FAILURE, &call);
-    if (r != CLI_OK)
-        return r;
-    const struct kw_update_features_response *got = call.response;
-    return cli_kafka_check(FAILURE, got->error_code, got->error_message);
+    return cli_admin_checked(c, arena, FAILURE, &call);
 }
 
 static int finalize(struct cli_client *c, struct kb_arena *arena,

@@ -53,21 +53,6 @@ static void find_parts(struct cli_client *c, struct kb_arena *arena, struct item
     (void)kb_free(local);
 }
 
-static int64_t segment_bytes_in(const struct kw_describe_configs_response *got, struct kw_str topic)
-{
-    int64_t bytes = DEFAULT_SEGMENT_BYTES;
-    for (int32_t i = 0; got != NULL && i < got->results_count; i++) {
-        if (!kw_str_equal(got->results[i].resource_name, topic) ||
-            got->results[i].configs_count != 1)
-            continue;
-        char *text = kb_asprintf("%.*s", CLI_STR(got->results[i].configs[0].value));
-        if (!cli_parse_number(text, 1, INT64_MAX, &bytes))
-            bytes = DEFAULT_SEGMENT_BYTES;
-        (void)kb_free(text);
-    }
-    return bytes;
-}
-
 static bool starts_topic(const struct item *items, size_t i)
 {
     return i == 0 || !kw_str_equal(items[i - 1].deletion->topic, items[i].deletion->topic);
@@ -76,28 +61,20 @@ static bool starts_topic(const struct item *items, size_t i)
 static void find_segment_sizes(struct cli_client *c, struct kb_arena *arena, struct item *items,
                                size_t count)
 {
-    struct kw_str key = KW_STR("segment.bytes");
-    struct kw_describe_configs_request request = {
-        .resources = kb_new_array(struct kw_describe_configs_request_resource, count)};
-    struct cli_request call = {
-        .api_key = KW_API_DESCRIBE_CONFIGS, .request = &request, .node_id = CLI_ANY_NODE};
+    struct cli_topic_config *topics = kb_new_array(struct cli_topic_config, count);
+    size_t n = 0;
     for (size_t i = 0; i < count; i++) {
-        if (starts_topic(items, i))
-            request.resources[request.resources_count++] =
-                (struct kw_describe_configs_request_resource){
-                    .resource_type = CLI_CONFIG_TOPIC,
-                    .resource_name = items[i].deletion->topic,
-                    .configuration_keys = &key,
-                    .configuration_keys_count = 1};
+        n += starts_topic(items, i);
+        topics[n - 1].topic = items[i].deletion->topic;
     }
     limit_wait(c);
-    (void)cli_client_ask(c, arena, &call);
-    for (size_t i = 0; i < count; i++)
-        items[i].segment_bytes = starts_topic(items, i)
-                                     ? (double)segment_bytes_in(call.response,
-                                                                items[i].deletion->topic)
-                                     : items[i - 1].segment_bytes;
-    (void)kb_free(request.resources);
+    cli_configs_fetch(c, arena, topics, n, "segment.bytes");
+    for (size_t i = 0, at = 0; i < count; i++) {
+        at += starts_topic(items, i);
+        const double bytes = topics[at - 1].value != NULL ? strtod(topics[at - 1].value, NULL) : 0;
+        items[i].segment_bytes = bytes >= 1 ? bytes : DEFAULT_SEGMENT_BYTES;
+    }
+    (void)kb_free(topics);
 }
 
 static void add_bytes(int64_t *sum, double bytes)
@@ -174,9 +151,11 @@ void cli_freed_estimate(struct cli_client *c, struct kb_arena *arena,
     qsort(items, count, sizeof(items[0]), by_partition);
     find_parts(c, arena, items, count);
     find_segment_sizes(c, arena, items, count);
+    const uint64_t mark = cli_gaps_mark();
     measure(c, arena, items, count);
+    const bool lacks_replicas = cli_gaps_excuse(mark);
     for (size_t i = 0; i < count; i++)
-        items[i].deletion->sum->unknown |= !items[i].measured;
+        items[i].deletion->sum->unknown |= lacks_replicas || !items[i].measured;
     (void)kb_free(items);
     cli_client_renew(c);
 }

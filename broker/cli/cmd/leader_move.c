@@ -97,17 +97,7 @@ static int reorder(struct cli_client *c, struct kb_arena *arena, const struct mo
         .topics_count = 1};
     struct cli_request call = {.api_key = KW_API_ALTER_PARTITION_REASSIGNMENTS,
                                .request = &request};
-    int r = cli_admin(c, arena, FAILURE, &call);
-    if (r != CLI_OK)
-        return r;
-    const struct kw_alter_partition_reassignments_response *got = call.response;
-    if (got->error_code != KW_NONE)
-        return cli_kafka_fail(FAILURE, got->error_code, got->error_message);
-    if (got->responses_count != 1 || got->responses[0].partitions_count != 1)
-        return cli_kafka_fail(FAILURE, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    const struct kw_alter_partition_reassignments_response_partition *p =
-        got->responses[0].partitions;
-    return cli_kafka_check(FAILURE, p->error_code, p->error_message);
+    return cli_admin_checked(c, arena, FAILURE, &call);
 }
 
 static int elect(struct cli_client *c, struct kb_arena *arena, const struct move *m)
@@ -119,20 +109,7 @@ static int elect(struct cli_client *c, struct kb_arena *arena, const struct move
                                                      .topic_partitions = &topic,
                                                      .topic_partitions_count = 1};
     struct cli_request call = {.api_key = KW_API_ELECT_LEADERS, .request = &request};
-    int r = cli_admin(c, arena, FAILURE, &call);
-    if (r != CLI_OK)
-        return r;
-    const struct kw_elect_leaders_response *got = call.response;
-    if (got->error_code != KW_NONE)
-        return cli_kafka_fail(FAILURE, got->error_code, kw_str_null());
-    if (got->replica_election_results_count != 1 ||
-        got->replica_election_results[0].partition_result_count != 1)
-        return cli_kafka_fail(FAILURE, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    const struct kw_elect_leaders_response_partition *p =
-        got->replica_election_results[0].partition_result;
-    if (p->error_code != KW_NONE && p->error_code != KW_ELECTION_NOT_NEEDED)
-        return cli_kafka_fail(FAILURE, p->error_code, p->error_message);
-    return CLI_OK;
+    return cli_admin_checked(c, arena, FAILURE, &call);
 }
 
 static int await_leader(struct cli_client *c, const struct move *m)

@@ -96,35 +96,27 @@ void cli_local_retention_check_created(struct kw_str topic, const char *const *e
     warn_of_repeats(entries, count);
 }
 
-/* Sets *ret to `given`, or without one to the topic's config. `given` comes first because the
- * broker that is asked may not have applied the change yet. Returns false if the topic's configs
- * cannot be read. */
-static bool setting_of(struct cli_client *c, struct kb_arena *arena, const char *topic,
-                       const char *key, const char *given, struct kw_str *ret)
+void cli_local_retention_check_altered(struct cli_client *c, struct kb_arena *arena,
+                                       struct cli_topic_config *topics, size_t topics_count,
+                                       const char *const *entries, size_t count)
 {
     CLI_GAPS_EXCUSED; /* only for advice */
-    const struct kw_describe_configs_response_result *all = NULL;
-    *ret = kw_str_of(given);
-    if (given != NULL)
-        return true;
-    if (cli_topic_configs(c, arena, topic, &all) != CLI_OK)
-        return false;
-    const struct kw_describe_configs_response_config *found = cli_config_find(all, key);
-    *ret = found != NULL ? found->value : kw_str_null();
-    return true;
-}
-
-void cli_local_retention_check_altered(struct cli_client *c, struct kb_arena *arena,
-                                       const char *topic, const char *const *entries, size_t count)
-{
-    const char *local = local_limit(entries, count);
-    const char *total = total_limit(entries, count);
-    struct kw_str value;
-    if (local != NULL &&
-        setting_of(c, arena, topic, TIERING, value_of(entries, count, TIERING), &value) &&
-        !is_true(value))
-        warn(kw_str_of(topic), local);
-    if (total != NULL &&
-        setting_of(c, arena, topic, POLICY, value_of(entries, count, POLICY), &value))
-        warn_if_only_compacted(kw_str_of(topic), total, value);
+    const char *limits[] = {local_limit(entries, count), total_limit(entries, count)};
+    const char *keys[] = {TIERING, POLICY};
+    for (size_t k = 0; k < 2; k++) {
+        /* The entries come first, because the broker that is asked may not have applied them yet.
+         */
+        const char *given = value_of(entries, count, keys[k]);
+        for (size_t i = 0; i < topics_count; i++)
+            topics[i].value = given;
+        if (limits[k] != NULL && given == NULL)
+            cli_configs_fetch(c, arena, topics, topics_count, keys[k]);
+        for (const struct cli_topic_config *t = topics;
+             limits[k] != NULL && t < topics + topics_count; t++) {
+            if (k == 0 && t->value != NULL && !is_true(kw_str_of(t->value)))
+                warn(t->topic, limits[k]);
+            else if (k == 1)
+                warn_if_only_compacted(t->topic, limits[k], kw_str_of(t->value));
+        }
+    }
 }

@@ -12,8 +12,9 @@
  * of a key with two values. */
 void cli_local_retention_check_created(struct kw_str topic, const char *const *entries,
                                        size_t count);
-/* Checks a change of a topic's configs. May send a request for the topic's other configs. */
+/* Checks a change of topics' configs. May send requests for their other configs. */
 void cli_local_retention_check_altered(struct cli_client *c, struct kb_arena *arena,
-                                       const char *topic, const char *const *entries, size_t count);
+                                       struct cli_topic_config *topics, size_t topics_count,
+                                       const char *const *entries, size_t count);
 
 #endif

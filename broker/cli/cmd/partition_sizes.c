@@ -136,17 +136,11 @@ static void print_sizes(const struct cli_client *c, const struct cli_broadcast *
     (void)kb_free(rows.at);
 }
 
-static int16_t error_of(const void *response)
-{
-    return ((const struct kw_describe_log_dirs_response *)response)->error_code;
-}
-
 int cli_partition_sizes(struct cli_client *c, struct kb_arena *arena)
 {
     const struct kw_describe_log_dirs_request request = {.topics_count = -1};
-    struct cli_broadcast b = {.things = "sizes",
-                              .request = {.api_key = KW_API_DESCRIBE_LOG_DIRS, .request = &request},
-                              .error_of = error_of};
+    struct cli_broadcast b = {
+        .things = "sizes", .request = {.api_key = KW_API_DESCRIBE_LOG_DIRS, .request = &request}};
     int r = cli_need_topics(c, "cannot list sizes");
     if (r != CLI_OK)
         return r;

@@ -1,6 +1,5 @@
 #include "broker/cli/cmd/produce_check.h"
 
-#include "broker/cli/cmd/configs.h"
 #include "broker/cli/cmd/topic.h"
 #include "proto/base/scoped.h"
 
@@ -45,40 +44,27 @@ int cli_record_limits_load(const struct cli_args *args, struct cli_record_limits
 
 int cli_check_erasable(const struct cli_args *args)
 {
-    struct kw_str key = KW_STR("cleanup.policy");
-    struct kw_describe_configs_request_resource topic = {
-        .resource_type = CLI_CONFIG_TOPIC,
-        .resource_name = kw_str_of(args->operands[0]),
-        .configuration_keys = &key,
-        .configuration_keys_count = 1};
-    const struct kw_describe_configs_request request = {.resources = &topic, .resources_count = 1};
-    struct cli_request call = {.api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
+    const char *topic = args->operands[0], *policy = NULL;
+    const uint64_t mark = cli_gaps_mark();
     struct cli_client client;
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
-    const uint64_t mark = cli_gaps_mark();
     int r = cli_client_init(&client, args);
     if (r == CLI_OK)
-        r = cli_admin(&client, &arena, "cannot read the topic's cleanup.policy", &call);
+        policy = cli_config_fetch(&client, &arena, kw_str_of(topic), "cleanup.policy");
+    if (r == CLI_OK && !cli_wire_reached(client.wire))
+        r = cli_unreachable_fail(client.wire);
     cli_client_release(&client);
-    if (r != CLI_OK)
-        return r;
-    const struct kw_describe_configs_response *got = call.response;
-    cli_gaps_expect(mark, KW_UNKNOWN_TOPIC_OR_PARTITION); /* a new topic holds no records */
-    cli_gaps_expect(mark, KW_TOPIC_AUTHORIZATION_FAILED);
-    if (got->results_count != 1)
-        return cli_kafka_fail("cannot read the topic's cleanup.policy", KW_UNKNOWN_SERVER_ERROR,
-                              kw_str_null());
-    if (got->results->error_code == KW_TOPIC_AUTHORIZATION_FAILED)
+    (void)cli_gaps_expect(mark, KW_UNKNOWN_TOPIC_OR_PARTITION); /* a new topic holds no records */
+    if (cli_gaps_expect(mark, KW_TOPIC_AUTHORIZATION_FAILED))
         cli_error("warning: you may not read the configs of %s. If it is not compacted, the "
                   "tombstone erases nothing",
-                  args->operands[0]);
-    if (got->results->error_code != KW_NONE ||
-        strstr(value_of(&arena, got->results, key.data), "compact") != NULL)
-        return cli_gaps_verdict(args, CLI_OK);
-    cli_error("topic %s is not compacted, so a tombstone would erase nothing, and none was "
-              "written. Its records go only by retention or with: kvorum topic trim. To write a "
-              "null value anyway, use --input jsonl without --tombstone",
-              args->operands[0]);
+                  topic);
+    if (policy == NULL || strstr(policy, "compact") != NULL)
+        return cli_gaps_verdict(args, r);
+    cli_error(
+        "topic %s is not compacted, so a tombstone would erase nothing, and none was written. Use "
+        "retention or kvorum topic trim. For a null value, use --input jsonl without --tombstone",
+        topic);
     return CLI_FAILED;
 }
 

@@ -28,17 +28,12 @@ static int describe_quorum(struct cli_client *c, struct kb_arena *arena,
     topic.partitions_count = 1;
     request.topics = &topic;
     request.topics_count = 1;
-    int result = cli_admin(c, arena, what, &r);
+    int result = cli_admin_checked(c, arena, what, &r);
     if (result != CLI_OK)
         return result;
     const struct kw_describe_quorum_response *got = r.response;
-    if (got->error_code != KW_NONE)
-        return cli_kafka_fail(what, got->error_code, got->error_message);
     if (got->topics_count != 1 || got->topics[0].partitions_count != 1)
         return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    if (got->topics[0].partitions[0].error_code != KW_NONE)
-        return cli_kafka_fail(what, got->topics[0].partitions[0].error_code,
-                              got->topics[0].partitions[0].error_message);
     *ret_whole = got;
     *ret = &got->topics[0].partitions[0];
     return CLI_OK;

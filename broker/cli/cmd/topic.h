@@ -13,6 +13,10 @@ const struct kw_metadata_response_topic **cli_topics_sorted(const struct cli_cli
  * The nodes are gathered into *c, which the caller has initialised and releases. */
 struct cli_cluster;
 json_t *cli_topic_sizes(const struct cli_args *args, struct cli_cluster *c);
+/* False if a running node has not reported its replicas. The object above is then empty too. */
+bool cli_sizes_are_known(const struct cli_cluster *c);
+/* For qsort, of pointers to Kvorum__StatusPartition. */
+int cli_status_order(const void *a, const void *b);
 /* "NAME=VALUE"; views into text. */
 void cli_split_config(const char *text, struct kw_str *ret_name, struct kw_str *ret_value);
 /* All configs of a topic: CLI_OK and *ret in the arena, or the exit code, told on stderr. */

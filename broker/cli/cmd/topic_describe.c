@@ -11,7 +11,7 @@
 #include "broker/admin/report/conditions.h"
 #include "broker/admin/report/mirrors.h"
 
-enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000, CONFIGS_PER_REQUEST = 2000 };
+enum { PAGE_PARTITIONS = 2000, PAGES_MAX = 1000 };
 
 /* What is known of one partition, from several sources; those that do not answer leave gaps. */
 struct partition {
@@ -36,14 +36,7 @@ struct topic {
     size_t count;         /* partitions that pass the filters */
 };
 
-static int by_partition(const void *a, const void *b)
-{
-    const Kvorum__StatusPartition *x = *(void *const *)a, *y = *(void *const *)b;
-    const int r = strcmp(x->topic, y->topic);
-    return r != 0 ? r : (x->index > y->index) - (x->index < y->index);
-}
-
-/* The nodes' partitions must be sorted with by_partition. */
+/* The nodes' partitions must be sorted with cli_status_order. */
 static const Kvorum__StatusPartition *status_of(struct cli_cluster *cluster, int32_t node,
                                                 struct kw_str topic, int32_t index)
 {
@@ -53,8 +46,8 @@ static const Kvorum__StatusPartition *status_of(struct cli_cluster *cluster, int
         return NULL;
     (void)snprintf(name, sizeof(name), "%.*s", CLI_STR(topic));
     const Kvorum__StatusPartition *key = &(Kvorum__StatusPartition){.topic = name, .index = index};
-    const Kvorum__StatusPartition *const *p =
-        bsearch(&key, n->status->partitions, n->status->n_partitions, sizeof(void *), by_partition);
+    const Kvorum__StatusPartition *const *p = bsearch(
+        &key, n->status->partitions, n->status->n_partitions, sizeof(void *), cli_status_order);
     return p != NULL && (*p)->has_log_end ? *p : NULL;
 }
 
@@ -150,31 +143,6 @@ static void gather_offsets(struct cli_client *c, struct kb_arena *arena, struct 
     (void)kb_free(list);
 }
 
-static void gather_configs(struct cli_client *c, struct kb_arena *arena, struct topics all)
-{
-    struct kw_describe_configs_request request = {
-        .resources = kb_new_array(struct kw_describe_configs_request_resource, all.count)};
-    for (size_t at = 0; at < all.count;) {
-        struct cli_request r = {.api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
-        for (request.resources_count = 0;
-             at < all.count && request.resources_count < CONFIGS_PER_REQUEST; at++)
-            request.resources[request.resources_count++] =
-                (struct kw_describe_configs_request_resource){
-                    .resource_type = CLI_CONFIG_TOPIC,
-                    .resource_name = all.list[at].meta->name,
-                    .configuration_keys_count = -1};
-        if (cli_client_ask(c, arena, &r) < 0)
-            break;
-        const struct kw_describe_configs_response *got = r.response;
-        for (int32_t i = 0; i < got->results_count; i++) {
-            struct topic *t = find_topic(all, got->results[i].resource_name);
-            if (t != NULL && got->results[i].error_code == KW_NONE)
-                t->configs = &got->results[i];
-        }
-    }
-    (void)kb_free(request.resources);
-}
-
 static void gather_status(struct cli_cluster *cluster, struct topic *t)
 {
     int32_t configured = -1;
@@ -215,7 +183,7 @@ static int64_t total_size(struct cli_cluster *cluster, const struct kw_metadata_
             known = known || size >= 0;
         }
     }
-    return known && sum <= INT64_MAX ? (int64_t)sum : -1;
+    return known && cli_sizes_are_known(cluster) && sum <= INT64_MAX ? (int64_t)sum : -1;
 }
 
 static int64_t remote_size(const struct topic *t)
@@ -271,7 +239,6 @@ static bool filter(const struct cli_args *args, struct topics *all, bool in_doub
     return doubts;
 }
 
-/* What the metadata and the nodes' status say, without further requests. */
 static struct topics list_topics(struct cli_client *c, struct cli_cluster *cluster,
                                  struct cli_moving moving)
 {
@@ -283,7 +250,7 @@ static struct topics list_topics(struct cli_client *c, struct cli_cluster *clust
     for (const struct cli_node *n = cluster->nodes; n < cluster->nodes + cluster->nodes_count;
          n++) {
         if (n->status != NULL && n->status->n_partitions > 0)
-            qsort(n->status->partitions, n->status->n_partitions, sizeof(void *), by_partition);
+            qsort(n->status->partitions, n->status->n_partitions, sizeof(void *), cli_status_order);
     }
     for (size_t i = 0; i < count; i++) {
         if (!cli_topic_is_named(args, sorted[i]->name))
@@ -310,13 +277,19 @@ static struct topics gather(struct cli_client *c, struct kb_arena *arena,
     struct topics all = list_topics(c, cluster, cli_moving_load(c, arena));
     const uint64_t mark = cli_gaps_mark();
     const bool filters_by_configs = filter(c->args, &all, true);
-    gather_configs(c, arena, all);
+    struct cli_topic_config *configs = kb_new_array(struct cli_topic_config, all.count);
+    for (size_t i = 0; i < all.count; i++)
+        configs[i].topic = all.list[i].meta->name;
+    cli_configs_fetch(c, arena, configs, all.count, NULL);
     /* The configs of a topic that is denied, or has just been deleted, are shown as unknown. */
     cli_gaps_expect(mark, KW_UNKNOWN_TOPIC_OR_PARTITION);
     if (!filters_by_configs)
         cli_gaps_expect(mark, KW_TOPIC_AUTHORIZATION_FAILED);
-    for (size_t i = 0; i < all.count; i++)
+    for (size_t i = 0; i < all.count; i++) {
+        all.list[i].configs = configs[i].all;
         gather_status(cluster, &all.list[i]);
+    }
+    (void)kb_free(configs);
     (void)filter(c->args, &all, false);
     CLI_GAPS_EXCUSED; /* these values are shown as unknown */
     gather_elr(c, arena, all);
@@ -633,6 +606,7 @@ static int render(const struct cli_args *args, FILE *key)
         if (args->operands_count == 1)
             cluster.topic = args->operands[0];
         (void)cli_cluster_probe(args, &cluster); /* Apache Kafka does not answer it */
+        cli_client_renew(&c);
         describe(&c, &arena, &cluster, key);
     }
     cli_cluster_release(&cluster);

@@ -135,14 +135,16 @@ static json_t *describe_topic(struct cli_client *c, struct kb_arena *arena,
                               const char *name, struct kb_buf *text)
 {
     const struct kw_metadata_response_topic *t = cli_client_topic(c, kw_str_of(name));
-    const Kvorum__TrashTopic *live = trash->listed != NULL ? cli_trash_live(trash->listed, name)
-                                                           : NULL;
+    const Kvorum__TrashTopic *live = trash->listed != NULL && !trash->partial
+                                         ? cli_trash_live(trash->listed, name)
+                                         : NULL;
     int32_t partitions = t != NULL ? t->partitions_count : 0;
     uint64_t bytes = live != NULL ? cli_trash_size(trash, live) : 0;
     const uint64_t mark = cli_gaps_mark();
     json_auto_t *names = t != NULL ? groups_of(c, arena, groups, t) : json_array();
-    const bool knows_groups = !cli_gaps_excuse(mark) && groups->complete;
-    if (c->metadata == NULL)
+    const bool is_known = c->metadata != NULL && (t == NULL || t->error_code == KW_NONE);
+    const bool knows_groups = !cli_gaps_excuse(mark) && groups->complete && is_known;
+    if (!is_known)
         kb_buf_printf(text, "\"%s\" (its partitions are unknown", name);
     else
         kb_buf_printf(text, "\"%s\" (%d partition%s", name, partitions, CLI_PLURAL(partitions));
@@ -151,7 +153,7 @@ static json_t *describe_topic(struct cli_client *c, struct kb_arena *arena,
     describe_groups(names, text);
     kb_buf_append_str(text, knows_groups ? ")" : "; not all groups could be checked)");
     return json_pack("{s:o, s:o, s:O, s:b, s:s?}", "partitions",
-                     cli_number_json(c->metadata != NULL, partitions), "size_bytes",
+                     cli_number_json(is_known, partitions), "size_bytes",
                      live != NULL ? json_integer((json_int_t)bytes) : json_null(), "groups", names,
                      "groups_complete", knows_groups, "also_lost", what_else_is_lost(name));
 }

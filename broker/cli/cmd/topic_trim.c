@@ -99,19 +99,8 @@ static int plan_item(struct trim *t, struct item *item, const struct cli_offset 
 static bool is_only_compacted(const struct trim *t, struct kw_str topic)
 {
     CLI_GAPS_EXCUSED; /* the leader refuses such a topic too */
-    struct kw_str key = KW_STR("cleanup.policy");
-    struct kw_describe_configs_request_resource resource = {.resource_type = CLI_CONFIG_TOPIC,
-                                                            .resource_name = topic,
-                                                            .configuration_keys = &key,
-                                                            .configuration_keys_count = 1};
-    struct kw_describe_configs_request request = {.resources = &resource, .resources_count = 1};
-    struct cli_request call = {
-        .api_key = KW_API_DESCRIBE_CONFIGS, .request = &request, .node_id = CLI_ANY_NODE};
-    if (cli_client_ask(t->client, t->arena, &call) < 0)
-        return false;
-    const struct kw_describe_configs_response *got = call.response;
-    return got->results_count == 1 && got->results[0].configs_count == 1 &&
-           kw_str_is(got->results[0].configs[0].value, "compact");
+    return kw_str_is(kw_str_of(cli_config_fetch(t->client, t->arena, topic, "cleanup.policy")),
+                     "compact");
 }
 
 static int note_topics(struct trim *t)

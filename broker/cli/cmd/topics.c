@@ -1,5 +1,6 @@
 /* kvorum topic ls, create, alter, rm. */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "broker/admin/report/floor.h"
 #include "broker/cli/cmd/cmd.h"
@@ -14,7 +15,7 @@
 #include "broker/cli/scale/scale.h"
 #include "proto/cluster/field.h"
 
-enum { CREATE_CAP = 6, DELETE_BY_ID = 6 };
+enum { CREATE_CAP = 6, DELETE_BY_ID = 6, ALTER_BATCH = 500, ALTER_RECORDS = 5000 };
 
 /* What a command did to several topics: a table of them, or JSON. */
 struct outcome {
@@ -225,32 +226,6 @@ int cli_topic_create(const struct cli_args *args)
 /* ---- alter ------------------------------------------------------------------------------------
  */
 
-static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const char *name,
-                            bool validate_only)
-{
-    struct kw_create_partitions_request request;
-    struct kw_create_partitions_request_topic topic;
-    struct cli_request r = {.api_key = KW_API_CREATE_PARTITIONS, .request = &request};
-    char what[320];
-    kw_create_partitions_request_init(&request);
-    kw_create_partitions_request_topic_init(&topic);
-    topic.name = kw_str_of(name);
-    topic.count = (int32_t)c->args->topic.partitions;
-    topic.assignments_count = -1;
-    request.validate_only = validate_only;
-    request.topics = &topic;
-    request.topics_count = 1;
-    request.timeout_ms = cli_server_timeout_ms(c);
-    (void)snprintf(what, sizeof(what), "cannot change the partitions of \"%s\"", name);
-    int result = cli_admin(c, arena, what, &r);
-    if (result != CLI_OK)
-        return result;
-    const struct kw_create_partitions_response *got = r.response;
-    if (got->results_count != 1)
-        return cli_kafka_fail(what, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    return cli_kafka_check(what, got->results[0].error_code, got->results[0].error_message);
-}
-
 /* With --all, -p is a minimum. */
 static bool needs_partitions(const struct cli_args *args, int32_t has)
 {
@@ -276,19 +251,36 @@ static json_t *topics_to_alter(const struct cli_client *c)
     return topics;
 }
 
-static int alter_one(struct cli_client *c, struct kb_arena *arena, const char *name,
-                     int32_t partitions, bool validate_only)
+/* `codes` maps each topic to its exit code so far, which a refusal replaces. */
+static int alter_partitions(struct cli_client *c, struct kb_arena *arena, const json_t *topics,
+                            json_t *codes, bool validate_only)
 {
-    const struct cli_args *args = c->args;
-    const struct cli_config_resource target = {
-        .type = CLI_CONFIG_TOPIC, .name = name, .node_id = CLI_ANY_NODE};
-    int r = CLI_OK;
-    if (args->configs_count > 0)
-        r = (validate_only ? cli_configs_validate : cli_configs_change)(
-            c, arena, &target, args->configs, args->configs_count);
-    return r == CLI_OK && needs_partitions(args, partitions)
-               ? alter_partitions(c, arena, name, validate_only)
-               : r;
+    struct kw_create_partitions_request_topic list[ALTER_BATCH];
+    struct kw_create_partitions_request request = {
+        .topics = list, .timeout_ms = cli_server_timeout_ms(c), .validate_only = validate_only};
+    struct cli_request r = {.api_key = KW_API_CREATE_PARTITIONS, .request = &request};
+    char what[320];
+    for (void *it = json_object_iter(codes); it != NULL; it = json_object_iter_next(codes, it)) {
+        const char *name = json_object_iter_key(it);
+        if (cli_json_number(codes, name) == CLI_OK &&
+            needs_partitions(c->args, (int32_t)cli_json_number(topics, name)))
+            list[request.topics_count++] =
+                (typeof(*list)){.name = kw_str_of(name),
+                                .count = (int32_t)c->args->topic.partitions,
+                                .assignments_count = -1};
+    }
+    int result = request.topics_count > 0 ? cli_admin(c, arena, "cannot change the partitions", &r)
+                                          : CLI_OK;
+    const struct kw_create_partitions_response *got = r.response;
+    for (int32_t i = 0; result == CLI_OK && got != NULL && i < got->results_count; i++) {
+        const struct kw_str name = got->results[i].name;
+        (void)snprintf(what, sizeof(what), "cannot change the partitions of \"%.*s\"",
+                       CLI_STR(name));
+        const int code = cli_kafka_check(what, got->results[i].error_code,
+                                         got->results[i].error_message);
+        (void)json_object_setn_new(codes, name.data, (size_t)name.size, json_integer(code));
+    }
+    return result;
 }
 
 static void print_planned(const struct cli_args *args, json_t *topics, json_t *deletions)
@@ -333,6 +325,47 @@ static int confirm_alter(const struct cli_args *args, json_t *topics, json_t *de
                        deletes ? " " CLI_DELETIONS_WARNING : "");
 }
 
+static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topics,
+                      bool validate_only)
+{
+    const struct cli_args *args = c->args;
+    struct outcome o = {args, json_array()};
+    /* A controller limits the records that one request may cause. */
+    const size_t records = args->configs_count + (size_t)MAX(args->topic.partitions, 1);
+    const size_t batch = MIN(ALTER_BATCH, ALTER_RECORDS / records + 1);
+    bool outage = false;
+    for (void *it = json_object_iter(topics); it != NULL;) {
+        json_auto_t *codes = json_object();
+        const struct cli_config_resource target = {CLI_CONFIG_TOPIC, json_object_iter_key(it),
+                                                   CLI_ANY_NODE, codes};
+        for (; it != NULL && json_object_size(codes) < batch;
+             it = json_object_iter_next(topics, it))
+            (void)json_object_set_new(codes, json_object_iter_key(it), json_integer(CLI_OK));
+        int r = outage ? o.exit : CLI_OK;
+        if (r == CLI_OK && args->configs_count > 0)
+            r = (validate_only ? cli_configs_validate : cli_configs_change)(
+                c, arena, &target, args->configs, args->configs_count);
+        if (r == CLI_OK)
+            r = alter_partitions(c, arena, topics, codes, validate_only);
+        for (void *at = json_object_iter(codes); at != NULL;
+             at = json_object_iter_next(codes, at)) {
+            const char *name = json_object_iter_key(at);
+            const int code = r != CLI_OK ? r : (int)cli_json_number(codes, name);
+            outcome_add(&o, kw_str_of(name),
+                        outage           ? "skipped"
+                        : code == CLI_OK ? "altered"
+                                         : "failed",
+                        KW_NONE, NULL);
+            o.exit = o.exit == CLI_OK ? code : o.exit;
+        }
+        outage |= r == CLI_TIMEOUT || r == CLI_NO_NODE;
+    }
+    if (!validate_only && (o.exit == CLI_OK || args->operands_count != 1))
+        return outcome_print(&o);
+    json_decref(o.list); /* for a single topic, the error has said it all */
+    return o.exit;
+}
+
 static int plan_alter(struct cli_client *c, struct kb_arena *arena, json_t *topics)
 {
     const struct cli_args *args = c->args;
@@ -340,36 +373,11 @@ static int plan_alter(struct cli_client *c, struct kb_arena *arena, json_t *topi
         .target.type = CLI_CONFIG_TOPIC, .entries = args->configs, .count = args->configs_count};
     /* In a real run, a topic that refuses the change does not stop the others. */
     bool validates = args->operands_count == 1 || (args->dry_run && !args->all);
-    for (void *it = json_object_iter(topics); validates && it != NULL;
-         it = json_object_iter_next(topics, it)) {
-        int refusal = alter_one(c, arena, json_object_iter_key(it), 0, true);
-        if (refusal != CLI_OK)
-            return refusal;
-    }
+    const int refusal = validates ? alter_each(c, arena, topics, true) : CLI_OK;
+    if (refusal != CLI_OK)
+        return refusal;
     json_auto_t *deletions = cli_deletions_plan(c, arena, &change, topics);
     return confirm_alter(args, topics, deletions);
-}
-
-static int alter_each(struct cli_client *c, struct kb_arena *arena, json_t *topics)
-{
-    bool outage = false;
-    struct outcome o = {c->args, json_array()};
-    for (void *it = json_object_iter(topics); it != NULL; it = json_object_iter_next(topics, it)) {
-        const char *name = json_object_iter_key(it);
-        int32_t partitions = (int32_t)json_integer_value(json_object_iter_value(it));
-        int r = outage ? o.exit : alter_one(c, arena, name, partitions, false);
-        outcome_add(&o, kw_str_of(name),
-                    outage        ? "skipped"
-                    : r == CLI_OK ? "altered"
-                                  : "failed",
-                    KW_NONE, NULL);
-        o.exit = o.exit == CLI_OK ? r : o.exit;
-        outage |= r == CLI_TIMEOUT || r == CLI_NO_NODE;
-    }
-    if (o.exit == CLI_OK || c->args->operands_count != 1)
-        return outcome_print(&o);
-    json_decref(o.list); /* for a single topic, the error has said it all */
-    return o.exit;
 }
 
 static int alter(struct cli_client *c, struct kb_arena *arena)
@@ -382,7 +390,7 @@ static int alter(struct cli_client *c, struct kb_arena *arena)
                                          : confirm_alter(c->args, topics, NULL);
     cli_client_renew(c); /* there may have been a question */
     if (r == CLI_OK && !c->args->dry_run)
-        r = alter_each(c, arena, topics);
+        r = alter_each(c, arena, topics, false);
     return r;
 }
 

@@ -63,12 +63,13 @@ static void print_list(const struct cli_args *args, const struct selection *s, c
         const Kvorum__TrashTopic *t = s->topics[i];
         struct kb_uuid id = cli_trash_id(t);
         size_t complete = complete_partitions(&s->trash, t);
-        json_t *o = cli_row_add(list, "{s:o, s:o, s:I, s:I, s:I, s:I, s:I}", "topic",
-                                cli_text_json(t->name), "topic_id", cli_uuid_json(&id),
-                                "partitions", (json_int_t)t->n_partitions, "complete_partitions",
-                                (json_int_t)complete, "size_bytes",
-                                (json_int_t)cli_trash_size(&s->trash, t), "deleted_ms",
-                                (json_int_t)t->deleted_ms, "expires_ms", (json_int_t)t->expires_ms);
+        json_t *o = cli_row_add(
+            list, "{s:o, s:o, s:I, s:o, s:o, s:I, s:I}", "topic", cli_text_json(t->name),
+            "topic_id", cli_uuid_json(&id), "partitions", (json_int_t)t->n_partitions,
+            "complete_partitions",
+            cli_number_json(!s->trash.partial || complete == t->n_partitions, (int64_t)complete),
+            "size_bytes", cli_number_json(!s->trash.partial, (int64_t)cli_trash_size(&s->trash, t)),
+            "deleted_ms", (json_int_t)t->deleted_ms, "expires_ms", (json_int_t)t->expires_ms);
         if (status != NULL)
             (void)json_object_set_new(o, "status", json_string(status));
         cli_row_color(args, o, complete < t->n_partitions ? CLI_YELLOW : CLI_PLAIN);

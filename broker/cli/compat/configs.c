@@ -30,17 +30,11 @@ static void add_name(json_t *names, struct kw_str name)
         (void)json_object_setn_new_nocheck(names, name.data, (size_t)name.size, json_null());
 }
 
-static int16_t groups_error(const void *response)
-{
-    return ((const struct kw_list_groups_response *)response)->error_code;
-}
-
 static int list_groups(struct cli_client *c, struct kb_arena *arena, json_t *names)
 {
     const struct kw_list_groups_request rq = {0};
     struct cli_broadcast b = {.things = "groups",
-                              .request = {.api_key = KW_API_LIST_GROUPS, .request = &rq},
-                              .error_of = groups_error};
+                              .request = {.api_key = KW_API_LIST_GROUPS, .request = &rq}};
     int r = cli_broadcast(c, arena, &b);
     for (size_t i = 0; r == CLI_OK && i < b.count; i++) {
         const struct kw_list_groups_response *got = b.calls[i].response;
@@ -58,10 +52,9 @@ static bool list_configured(struct cli_client *c, struct kb_arena *arena, int8_t
                                                         .resource_types_count = 1};
     struct cli_request call = {.api_key = KW_API_LIST_CONFIG_RESOURCES, .request = &rq};
     const uint64_t mark = cli_gaps_mark();
-    const int result = cli_client_ask(c, arena, &call);
-    cli_gaps_expect(mark, -EPROTONOSUPPORT);
-    cli_gaps_expect(mark, KW_CLUSTER_AUTHORIZATION_FAILED);
-    if (result < 0)
+    (void)cli_client_ask(c, arena, &call);
+    if (cli_gaps_expect(mark, -EPROTONOSUPPORT) ||
+        cli_gaps_expect(mark, KW_CLUSTER_AUTHORIZATION_FAILED) || call.result < 0)
         return false;
     const struct kw_list_config_resources_response *got = call.response;
     for (int32_t i = 0; i < got->config_resources_count; i++)

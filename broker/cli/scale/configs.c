@@ -21,22 +21,12 @@ struct changes {
     struct kw_incremental_alter_configs_request_config configs[TOPICS_PER_REQUEST][KEYS];
 };
 
-static struct scale_error alter_error(const void *response)
-{
-    const struct kw_incremental_alter_configs_response *got = response;
-    for (int32_t i = 0; i < got->responses_count; i++) {
-        int16_t code = got->responses[i].error_code;
-        if (code != KW_NONE && code != KW_UNKNOWN_TOPIC_OR_PARTITION)
-            return (struct scale_error){code, got->responses[i].error_message};
-    }
-    return (struct scale_error){0};
-}
-
 static int flush(struct changes *c)
 {
     const struct kw_incremental_alter_configs_request request = {.resources = c->resources,
                                                                  .resources_count = c->count};
-    struct scale_call call = {KW_API_INCREMENTAL_ALTER_CONFIGS, &request, alter_error, NULL};
+    struct scale_call call = {
+        KW_API_INCREMENTAL_ALTER_CONFIGS, &request, {KW_UNKNOWN_TOPIC_OR_PARTITION}};
     if (c->result == CLI_OK && c->count > 0)
         c->result = scale_call(c->scale, &c->scale->arena, &call);
     c->count = 0;
@@ -83,19 +73,6 @@ int scale_cordon(struct scale *s, int32_t id, const char *paths)
     return flush(&c);
 }
 
-/* A topic that is gone, or that the user may not describe, has no configs in the response. */
-static struct scale_error describe_error(const void *response)
-{
-    const struct kw_describe_configs_response *got = response;
-    for (int32_t i = 0; i < got->results_count; i++) {
-        int16_t code = got->results[i].error_code;
-        if (code != KW_NONE && code != KW_UNKNOWN_TOPIC_OR_PARTITION &&
-            code != KW_TOPIC_AUTHORIZATION_FAILED)
-            return (struct scale_error){code, got->results[i].error_message};
-    }
-    return (struct scale_error){0};
-}
-
 static bool has_value(const struct kw_describe_configs_response_result *topic)
 {
     for (int32_t i = 0; i < topic->configs_count; i++) {
@@ -116,7 +93,9 @@ int scale_throttle(struct scale *s, const struct scale_state *state, int64_t rat
     for (size_t i = 0; c.result == CLI_OK && i < state->partitions_count;) {
         struct kw_describe_configs_request_resource topics[TOPICS_PER_REQUEST];
         struct kw_describe_configs_request request = {.resources = topics};
-        struct scale_call call = {KW_API_DESCRIBE_CONFIGS, &request, describe_error, NULL};
+        struct scale_call call = {KW_API_DESCRIBE_CONFIGS,
+                                  &request,
+                                  {KW_UNKNOWN_TOPIC_OR_PARTITION, KW_TOPIC_AUTHORIZATION_FAILED}};
         for (; i < state->partitions_count && request.resources_count < TOPICS_PER_REQUEST;
              i = scale_topic_end(state, i))
             topics[request.resources_count++] = (struct kw_describe_configs_request_resource){
@@ -142,7 +121,7 @@ int scale_configured_min_isr(struct scale *s, struct kw_str topic, int64_t *ret)
                                                             .configuration_keys = &key,
                                                             .configuration_keys_count = 1};
     struct kw_describe_configs_request request = {.resources = &resource, .resources_count = 1};
-    struct scale_call call = {KW_API_DESCRIBE_CONFIGS, &request, describe_error, NULL};
+    struct scale_call call = {KW_API_DESCRIBE_CONFIGS, &request, {0}};
     char text[16];
     int r = scale_call(s, &s->arena, &call);
     const struct kw_describe_configs_response *got = call.response;

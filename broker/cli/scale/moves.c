@@ -3,34 +3,6 @@
 
 enum { POLL_MS_MIN = 50, POLL_MS_MAX = 1000 };
 
-/* A topic that was deleted meanwhile, or a move that ended before its cancellation, is no error. */
-static struct scale_error first_error(const struct kw_alter_partition_reassignments_response *got,
-                                      int16_t ignored)
-{
-    for (int32_t i = 0; got->error_code == KW_NONE && i < got->responses_count; i++) {
-        for (int32_t k = 0; k < got->responses[i].partitions_count; k++) {
-            const struct kw_alter_partition_reassignments_response_partition *p =
-                &got->responses[i].partitions[k];
-            if (p->error_code != KW_NONE && p->error_code != KW_UNKNOWN_TOPIC_OR_PARTITION &&
-                p->error_code != KW_NO_REASSIGNMENT_IN_PROGRESS && p->error_code != ignored)
-                return (struct scale_error){p->error_code, p->error_message};
-        }
-    }
-    return (struct scale_error){got->error_code, got->error_message};
-}
-
-static struct scale_error alter_error(const void *response)
-{
-    return first_error(response, KW_NONE);
-}
-
-/* Ignores the error for a move that rule 4.11 forbids to cancel, so that such a move does not stop
- * the other cancellations. */
-static struct scale_error cancel_error(const void *response)
-{
-    return first_error(response, KW_INVALID_REPLICA_ASSIGNMENT);
-}
-
 static void keep_refused(struct scale *s,
                          const struct kw_alter_partition_reassignments_response *got)
 {
@@ -56,8 +28,11 @@ static int submit_batch(struct scale *s, size_t *next)
     struct kw_alter_partition_reassignments_request_topic *t = NULL;
     struct kw_alter_partition_reassignments_request request = {
         .timeout_ms = scale_request_timeout_ms(s), .topics = topics};
-    struct scale_call call = {KW_API_ALTER_PARTITION_REASSIGNMENTS, &request,
-                              s->args->cancel ? cancel_error : alter_error, NULL};
+    /* A move that rule 4.11 forbids to cancel must not stop the other cancellations. */
+    struct scale_call call = {KW_API_ALTER_PARTITION_REASSIGNMENTS,
+                              &request,
+                              {KW_UNKNOWN_TOPIC_OR_PARTITION, KW_NO_REASSIGNMENT_IN_PROGRESS,
+                               s->args->cancel ? KW_INVALID_REPLICA_ASSIGNMENT : KW_NONE}};
     for (size_t count = 0; *next < s->state.partitions_count && count < SCALE_BATCH; ++*next) {
         const struct scale_partition *p = &s->state.partitions[*next];
         if (scale_list_equal(p->to, p->target))
@@ -94,7 +69,7 @@ static int elect_batch(struct scale *s, const struct scale_state *now, size_t *n
     struct kw_elect_leaders_request_topic_partition *t = NULL;
     struct kw_elect_leaders_request request = {.timeout_ms = scale_request_timeout_ms(s),
                                                .topic_partitions = topics};
-    struct scale_call call = {KW_API_ELECT_LEADERS, &request, election_error, NULL};
+    struct scale_call call = {KW_API_ELECT_LEADERS, &request, .error_of = election_error};
     for (size_t count = 0; *next < s->state.partitions_count && count < SCALE_BATCH; ++*next) {
         const struct scale_partition *p = &s->state.partitions[*next];
         const struct scale_partition *q = scale_partition(now, p->topic, p->index);

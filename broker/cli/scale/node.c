@@ -92,7 +92,7 @@ static struct scale_error unregister_error(const void *response)
 static int try_unregister(struct scale *s, int32_t id, bool *ret_runs)
 {
     const struct kw_unregister_broker_request request = {.broker_id = id};
-    struct scale_call call = {KW_API_UNREGISTER_BROKER, &request, unregister_error, NULL};
+    struct scale_call call = {KW_API_UNREGISTER_BROKER, &request, .error_of = unregister_error};
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     int r = scale_call(s, &arena, &call);
     *ret_runs = r == CLI_OK && still_runs(call.response);

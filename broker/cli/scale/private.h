@@ -28,6 +28,7 @@ struct scale_broker {
     struct kw_str rack;
     bool registered; /* false: only replica lists name it */
     bool up;
+    bool silent;                         /* not up, although the controller has not fenced it */
     bool cordoned;                       /* all of the broker's online directories are cordoned */
     struct scale_directory *directories; /* none if it is down */
     size_t directories_count;
@@ -137,8 +138,10 @@ struct scale_error {
 struct scale_call {
     int16_t api_key;
     const void *request;
-    struct scale_error (*error_of)(const void *response);
-    const void *response; /* the result, in the arena */
+    int16_t expected[3]; /* errors that are no failures */
+    struct scale_error (*error_of)(
+        const void *response); /* may be NULL; decides instead of the client */
+    const void *response;      /* the result, in the arena */
 };
 /* Send it to any broker, and retry while the error is temporary. */
 int scale_call(struct scale *s, struct kb_arena *arena, struct scale_call *call);

@@ -164,6 +164,7 @@ int scale_call(struct scale *s, struct kb_arena *arena, struct scale_call *call)
     uint64_t give_up_ms = cli_now_ms() + scale_patience_ms(s) / 10 * 9;
     struct cli_request r = {.api_key = call->api_key, .request = call->request};
     struct scale_error error = {0};
+    memcpy(r.expected, call->expected, sizeof(r.expected));
     const uint64_t mark = cli_gaps_mark();
     int result = 0;
     for (;;) {
@@ -171,7 +172,8 @@ int scale_call(struct scale *s, struct kb_arena *arena, struct scale_call *call)
         (void)cli_gaps_excuse(mark); /* only the last attempt counts */
         result = cli_client_ask(&s->client, arena, &r);
         if (result == 0) {
-            error = call->error_of(r.response);
+            error = call->error_of != NULL ? call->error_of(r.response)
+                                           : (struct scale_error){r.error, r.error_message};
             result = error.code == KW_UNKNOWN_SERVER_ERROR ? -EPROTO : error.code;
         }
         call->response = r.response;

@@ -82,16 +82,10 @@ static struct scale_broker *add_broker(struct scale_state *state, int32_t id)
 
 /* ---- brokers ---- */
 
-static struct scale_error cluster_error(const void *response)
-{
-    const struct kw_describe_cluster_response *got = response;
-    return (struct scale_error){got->error_code, got->error_message};
-}
-
 static int load_brokers(struct scale *s, struct scale_state *state)
 {
     struct kw_describe_cluster_request request;
-    struct scale_call call = {KW_API_DESCRIBE_CLUSTER, &request, cluster_error, NULL};
+    struct scale_call call = {KW_API_DESCRIBE_CLUSTER, &request};
     kw_describe_cluster_request_init(&request);
     request.include_fenced_brokers = true;
     int r = scale_call(s, &state->responses, &call);
@@ -109,12 +103,6 @@ static int load_brokers(struct scale *s, struct scale_state *state)
 
 /* ---- partitions ---- */
 
-static struct scale_error list_error(const void *response)
-{
-    const struct kw_list_partition_reassignments_response *got = response;
-    return (struct scale_error){got->error_code, got->error_message};
-}
-
 /* A broker that has just started knows no topics, which must not look as if all were deleted. */
 static struct scale_error metadata_error(const void *response)
 {
@@ -122,6 +110,10 @@ static struct scale_error metadata_error(const void *response)
     if (got->brokers_count == 0)
         return (struct scale_error){KW_LEADER_NOT_AVAILABLE,
                                     KW_STR("the cluster has no running broker")};
+    for (int32_t i = 0; i < got->topics_count; i++) {
+        if (got->topics[i].error_code != KW_NONE && got->topics[i].partitions_count == 0)
+            return (struct scale_error){.code = got->topics[i].error_code};
+    }
     return (struct scale_error){.code = got->error_code};
 }
 
@@ -179,8 +171,8 @@ static int load_partitions(struct scale *s, struct scale_state *state)
 {
     struct kw_list_partition_reassignments_request list;
     struct kw_metadata_request metadata;
-    struct scale_call moves = {KW_API_LIST_PARTITION_REASSIGNMENTS, &list, list_error, NULL};
-    struct scale_call topics = {KW_API_METADATA, &metadata, metadata_error, NULL};
+    struct scale_call moves = {KW_API_LIST_PARTITION_REASSIGNMENTS, &list};
+    struct scale_call topics = {KW_API_METADATA, &metadata, .error_of = metadata_error};
     kw_list_partition_reassignments_request_init(&list);
     list.timeout_ms = scale_request_timeout_ms(s);
     kw_metadata_request_init(&metadata);
@@ -287,6 +279,7 @@ static void load_sizes(struct scale *s, struct scale_state *state)
         const struct kw_describe_log_dirs_response *got = calls[i].response;
         struct scale_broker *b = add_broker(state, calls[i].node_id);
         b->up = got != NULL && got->results_count > 0;
+        b->silent = !b->up;
         if (b->up)
             take_directories(state, b, got);
     }

@@ -285,5 +285,13 @@ static int plan_cancellation(struct scale *s)
 
 int scale_plan(struct scale *s)
 {
+    /* A plan would take replicas from such a broker, and give it none. */
+    for (size_t i = 0; !s->args->cancel && !s->started && i < s->state.brokers_count; i++) {
+        const struct scale_broker *b = &s->state.brokers[i];
+        if (b->silent && !plan_has(s->nodes, b->id))
+            return scale_fail(
+                s, CLI_FAILED,
+                "node %d is running, but has not reported its logs. See: kvorum status", b->id);
+    }
     return s->args->cancel ? plan_cancellation(s) : plan_moves(s);
 }

@@ -38,23 +38,7 @@ static void note_size(struct scale *s, size_t voters)
                    (voters - 1) / 2, voters % 2 == 0 ? " An odd number is better." : "");
 }
 
-/* After a lost response, the retry finds the change made. */
-static struct scale_error add_error(const void *response)
-{
-    const struct kw_add_raft_voter_response *got = response;
-    return got->error_code == KW_DUPLICATE_VOTER
-               ? (struct scale_error){0}
-               : (struct scale_error){got->error_code, got->error_message};
-}
-
-static struct scale_error remove_error(const void *response)
-{
-    const struct kw_remove_raft_voter_response *got = response;
-    return got->error_code == KW_VOTER_NOT_FOUND
-               ? (struct scale_error){0}
-               : (struct scale_error){got->error_code, got->error_message};
-}
-
+/* After a lost response, the retry finds the change made, so the call expects that error. */
 static int change_voter(struct scale *s, struct scale_call *call, struct scale_progress *progress)
 {
     scale_progress(s, progress);
@@ -124,7 +108,7 @@ void scale_plan_successors(struct scale *s)
 void scale_plan_missing_voters(struct scale *s)
 {
     scale_probe(s);
-    if (s->cluster.changes && cli_missing_voters(s->cluster.best) > 0) {
+    if (s->cluster.best != NULL && s->cluster.changes && cli_missing_voters(s->cluster.best) > 0) {
         plan_votes_up_to(s, CLI_VOTERS_MIN);
         note_size(s, s->cluster.voters + (size_t)s->new_voters.count);
     }
@@ -142,7 +126,7 @@ int scale_add_voters(struct scale *s)
             .timeout_ms = scale_request_timeout_ms(s),
             .voter_id = s->new_voters.at[i],
             .ack_when_committed = true};
-        struct scale_call call = {KW_API_ADD_RAFT_VOTER, &request, add_error, NULL};
+        struct scale_call call = {KW_API_ADD_RAFT_VOTER, &request, {KW_DUPLICATE_VOTER}};
         r = change_voter(s, &call, &progress);
     }
     return r;
@@ -220,7 +204,7 @@ int scale_remove_voters(struct scale *s)
         for (int32_t i = 0; r == CLI_OK && i < s->nodes.count; i++) {
             const struct kw_remove_raft_voter_request request = {
                 .cluster_id = kw_str_of(s->cluster.best->cluster_id), .voter_id = s->nodes.at[i]};
-            struct scale_call call = {KW_API_REMOVE_RAFT_VOTER, &request, remove_error, NULL};
+            struct scale_call call = {KW_API_REMOVE_RAFT_VOTER, &request, {KW_VOTER_NOT_FOUND}};
             if (operand(s, i)->voter && cli_node_votes(operand(s, i)) == up)
                 r = change_voter(s, &call, &progress);
         }

@@ -188,19 +188,13 @@ void http_groups_visit_local(struct cli_client *c, int32_t node_id, struct http_
     end(&w);
 }
 
-static int16_t list_error(const void *response)
-{
-    return ((const struct kw_list_groups_response *)response)->error_code;
-}
-
 int http_groups_visit_all(struct cli_client *c, struct http_groups *groups)
 {
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     struct kw_list_groups_request request;
     struct kw_str states[BUSY_STATES];
     struct cli_broadcast b = {.things = "groups",
-                              .request = {.api_key = KW_API_LIST_GROUPS, .request = &request},
-                              .error_of = list_error};
+                              .request = {.api_key = KW_API_LIST_GROUPS, .request = &request}};
     bool listed = false;
     init_request(&request, states, true);
     const uint64_t mark = cli_gaps_mark();
@@ -210,7 +204,7 @@ int http_groups_visit_all(struct cli_client *c, struct http_groups *groups)
     for (size_t i = 0; i < b.count; i++)
         take_listing(&w, b.calls[i].node_id, b.calls[i].response, true);
     for (size_t i = 0; i < b.count; i++) {
-        listed |= b.calls[i].response != NULL && list_error(b.calls[i].response) == KW_NONE;
+        listed |= b.calls[i].response != NULL && b.calls[i].error == KW_NONE;
         if (b.calls[i].response != NULL)
             list_at(&w, b.calls[i].node_id, false);
     }

@@ -35,41 +35,17 @@ static struct cli_offset *list_offsets(struct cli_client *c, struct kb_arena *ar
     return list;
 }
 
-/* A new object from the topics' names to their policies, as far as the user may see them. */
-static json_t *cleanup_policies(struct cli_client *c, struct kb_arena *arena)
-{
-    struct kw_str key = KW_STR("cleanup.policy");
-    struct kw_describe_configs_request request = {.resources_count = c->metadata->topics_count};
-    struct cli_request r = {.api_key = KW_API_DESCRIBE_CONFIGS, .request = &request};
-    json_t *policies = json_object();
-    request.resources = kb_new_array(struct kw_describe_configs_request_resource,
-                                     (size_t)request.resources_count + 1);
-    for (int32_t i = 0; i < request.resources_count; i++)
-        request.resources[i] = (struct kw_describe_configs_request_resource){
-            .resource_type = CLI_CONFIG_TOPIC,
-            .resource_name = c->metadata->topics[i].name,
-            .configuration_keys = &key,
-            .configuration_keys_count = 1};
-    (void)cli_client_ask(c, arena, &r);
-    const struct kw_describe_configs_response *got = r.response;
-    for (int32_t i = 0; got != NULL && i < got->results_count; i++) {
-        const struct kw_describe_configs_response_result *one = &got->results[i];
-        if (one->configs_count == 1)
-            (void)json_object_setn_new(policies, one->resource_name.data,
-                                       (size_t)one->resource_name.size,
-                                       cli_str_json(one->configs->value));
-    }
-    (void)kb_free(request.resources);
-    return policies;
-}
-
 static int print_contents(struct cli_client *c, struct kb_arena *arena)
 {
     int r = cli_refresh_for(c, "cannot list topics", NULL, 0);
     if (r != CLI_OK)
         return r;
     CLI_GAPS_EXCUSED; /* such values are null */
-    json_auto_t *policies = cleanup_policies(c, arena);
+    struct cli_topic_config *policies = kb_new_array(struct cli_topic_config,
+                                                     (size_t)c->metadata->topics_count);
+    for (int32_t i = 0; i < c->metadata->topics_count; i++)
+        policies[i].topic = c->metadata->topics[i].name;
+    cli_configs_fetch(c, arena, policies, (size_t)c->metadata->topics_count, "cleanup.policy");
     struct cli_offset *starts = list_offsets(c, arena, CLI_EARLIEST);
     struct cli_offset *ends = list_offsets(c, arena, CLI_LATEST);
     json_t *topics = json_array();
@@ -85,11 +61,12 @@ static int print_contents(struct cli_client *c, struct kb_arena *arena)
                            : 0;
         }
         (void)json_array_append_new(
-            topics, json_pack("{s:o, s:o, s:O?}", "name", cli_str_json(t->name), "offsets",
+            topics, json_pack("{s:o, s:o, s:o}", "name", cli_str_json(t->name), "offsets",
                               known ? json_integer(offsets) : json_null(), "cleanup_policy",
-                              json_object_getn(policies, t->name.data, (size_t)t->name.size)));
+                              cli_text_json(policies[i].value)));
     }
     cli_json_print(c->args, json_pack("{s:o}", "topics", topics));
+    (void)kb_free(policies);
     (void)kb_free(starts);
     (void)kb_free(ends);
     return CLI_OK;

@@ -71,13 +71,7 @@ int cli_acls_create(struct cli_client *c, struct kb_arena *arena, const struct c
                                                      .operation = a->operation,
                                                      .permission_type = a->permission};
     }
-    int r = cli_admin(c, arena, failure, &call);
-    const struct kw_create_acls_response *resp = call.response;
-    for (int32_t i = 0; r == CLI_OK && i < resp->results_count; i++) {
-        if (resp->results[i].error_code != KW_NONE)
-            r = cli_kafka_fail(failure, resp->results[i].error_code,
-                               resp->results[i].error_message);
-    }
+    int r = cli_admin_checked(c, arena, failure, &call);
     (void)kb_free(req.creations);
     return r;
 }
@@ -101,13 +95,7 @@ static int delete_some(struct cli_client *c, struct kb_arena *arena,
                                                    .permission_type = a->permission};
     }
     cli_client_renew(c);
-    int r = cli_admin(c, arena, failure, &call);
-    const struct kw_delete_acls_response *resp = call.response;
-    for (int32_t i = 0; r == CLI_OK && i < resp->filter_results_count; i++) {
-        const struct kw_delete_acls_response_filter_result *f = &resp->filter_results[i];
-        if (f->error_code != KW_NONE)
-            r = cli_kafka_fail(failure, f->error_code, f->error_message);
-    }
+    int r = cli_admin_checked(c, arena, failure, &call);
     (void)kb_free(req.filters);
     return r;
 }

@@ -38,10 +38,8 @@ int cli_quotas_describe(struct cli_client *c, struct kb_arena *arena,
 {
     static const char failure[] = "cannot list quotas";
     struct cli_request call = {.api_key = KW_API_DESCRIBE_CLIENT_QUOTAS, .request = request};
-    int r = cli_admin(c, arena, failure, &call);
+    int r = cli_admin_checked(c, arena, failure, &call);
     *ret = call.response;
-    if (r == CLI_OK && (*ret)->error_code != KW_NONE)
-        return cli_kafka_fail(failure, (*ret)->error_code, (*ret)->error_message);
     return r;
 }
 
@@ -52,13 +50,7 @@ int cli_quotas_alter(struct cli_client *c, struct kb_arena *arena,
     const struct kw_alter_client_quotas_request rq = {
         .entries = entry, .entries_count = 1, .validate_only = c->args->dry_run};
     struct cli_request call = {.api_key = KW_API_ALTER_CLIENT_QUOTAS, .request = &rq};
-    int r = cli_admin(c, arena, failure, &call);
-    if (r != CLI_OK)
-        return r;
-    const struct kw_alter_client_quotas_response *got = call.response;
-    if (got->entries_count != 1)
-        return cli_kafka_fail(failure, KW_UNKNOWN_SERVER_ERROR, kw_str_null());
-    return cli_kafka_check(failure, got->entries[0].error_code, got->entries[0].error_message);
+    return cli_admin_checked(c, arena, failure, &call);
 }
 
 /* ---- operands ---- */
