@@ -125,7 +125,7 @@ def test_the_default_deadline_limits_silence(site):
     site.proxy.session = slow()
     terminal = Terminal([site.cluster.binary, *line.split(), "-b", site.proxy.address], {"TERM": "xterm"})
     assert terminal.end(60) == 0 and terminal.text.count("planned") == 150 and "working: " in terminal.text, terminal.text[-500:]
-    done = site.run(f"{line} --timeout 1s", slow())
+    done = site.run(f"{line} --timeout 4s", slow())
     assert done.returncode == 1 and "raise --timeout" in done.stderr and done.stderr.count("\n") == 2, done.stderr
     site.prepare("topic rm wide --purge --yes")
 
