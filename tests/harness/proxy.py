@@ -16,7 +16,8 @@ from schema_codec import APIS, ROOT, Codec, Reader, read_varint, write_varint
 KINDS = ("silence", "error", "denial")
 REQUEST_TIMED_OUT, TOPIC_DENIED, GROUP_DENIED, CLUSTER_DENIED = 7, 29, 30, 31
 OWN = {32000: "Status", 32001: "StrayLogs", 32002: "AclCheck", 32003: "Elect", 32004: "LogRepair", 32005: "Mirror", 32006: "Trash",
-       32007: "MirrorSource", 32010: "Backup", 32012: "Restore", 32013: "Directory", 32014: "Registry", 32015: "Clients", 32016: "Unread"}
+       32007: "MirrorSource", 32010: "Backup", 32012: "Restore", 32013: "Directory", 32014: "Registry", 32015: "Clients", 32016: "Unread",
+       32017: "Passwords"}
 NAMES = {schema.api["key"]: name for name, schema in APIS.items()} | OWN
 PROTOS = "".join(path.read_text() for path in (ROOT / "proto/cluster").glob("*.proto"))
 
