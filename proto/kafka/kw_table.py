@@ -1,6 +1,9 @@
 """Generates messages_table.c: every message behind void pointers, with a JSON dump."""
 from kw_schema import NUMBERS, camel
 
+# Not topic_config_error_code: the topic has been created, and only its configs are hidden.
+ERROR_FIELDS = ('error_code', 'partition_error_code', 'acknowledge_error_code')
+
 
 def put_element(c, f, x, nullable):
     if f.is_struct:
@@ -67,7 +70,7 @@ def define_dump(c, s, is_set):
 
 
 def has_errors(s):
-    return any(f.name.endswith('error_code') or (f.is_struct and has_errors(f.struct)) for f in s.fields)
+    return any(f.name in ERROR_FIELDS or (f.is_struct and has_errors(f.struct)) for f in s.fields)
 
 
 def define_errors(c, s):
@@ -78,7 +81,7 @@ def define_errors(c, s):
         c.add(f'name = name.size > 0 ? name : m->{names[0]};')
     for f in s.fields:
         x = f'm->{f.name}'
-        if f.name.endswith('error_code'):
+        if f.name in ERROR_FIELDS:
             text = next((f'm->{o.name}' for o in s.fields if o.name == f.name.replace('code', 'message')), 'kw_str_null()')
             c.add(f'if ({x} != 0) fn(arg, {x}, {text}, name);')
         elif f.is_struct and has_errors(f.struct):
