@@ -46,7 +46,7 @@ CONFIGS = "config get topic {n} segment.ms"
 SCENARIOS = {command: Scenario(s) if isinstance(s, str) else s for command, s in {
     "status": Scenario(notice=NODES), "health": Scenario(notice=NODES), "events": "",
     "top": Scenario("--count 1 --interval 100ms", notice='"clients_complete": false|"requests_per_s": null', varies=True),
-    "doctor": Scenario(code=10, notice=f'{NODES}|"unknown"'),
+    "doctor": Scenario(code=10, notice=f'{NODES}|"unknown"|could not be read'),
     "rebalance": "--dry-run", "node can-stop": "3",
     "node drain": Scenario("4 --dry-run", notice='"down"'), "node remove": Scenario("4 --dry-run", notice='"down"'),
     "leader elect": "t", "leader move": Scenario("t:0 --to 2", ("leader move t:0 --to 1",)),

@@ -19,7 +19,8 @@ CHANGES = re.compile("^(Create|Delete|Alter|Incremental|Elect|Update|OffsetCommi
 VOLATILE = re.compile(r"(^|_)(age|per|time|left|free|used|term|index|id|fingerprint|retries|percent|counters|connections)(_|$)|_ms$")
 # A member and a value of it, and the members of the same object that this declares to be unknown.
 MARKS = [("total_lag_known", False, "total_lag"), ("groups_complete", False, "groups"), ("lag_ms", None, "stuck_partitions"),
-         ("lag_records", None, "state"), ("size_known", False, "size_bytes copied_bytes"),
+         ("state", "copying", ""),  # a mirror is "caught_up" only if every broker has confirmed it
+         ("size_known", False, "size_bytes copied_bytes"),
          *(("replicas_down", count, "copies complete size_bytes") for count in (1, 2, 3))]
 
 

@@ -15,6 +15,7 @@ from schema_codec import APIS, ROOT, Codec, Reader, read_varint, write_varint
 
 KINDS = ("silence", "error", "denial")
 REQUEST_TIMED_OUT, TOPIC_DENIED, GROUP_DENIED, CLUSTER_DENIED = 7, 29, 30, 31
+STATUS_METRICS = 110  # a field of StatusResponse
 OWN = {32000: "Status", 32001: "StrayLogs", 32002: "AclCheck", 32003: "Elect", 32004: "LogRepair", 32005: "Mirror", 32006: "Trash",
        32007: "MirrorSource", 32010: "Backup", 32012: "Restore", 32013: "Directory", 32014: "Registry", 32015: "Clients", 32016: "Unread",
        32017: "Passwords"}
@@ -108,6 +109,19 @@ def fail_kafka(call: Call, body: bytes, kind: str, subject: str) -> bytes | None
     return head + codec.write(layout, response)
 
 
+def without(message: bytes, numbers: set[int]) -> bytes:
+    """A protobuf message without these fields."""
+    reader, kept = Reader(message), b""
+    while (start := reader.at) < len(message):
+        number, form = divmod(read_varint(reader), 8)
+        if form == 0:
+            read_varint(reader)
+        else:
+            reader.bytes(read_varint(reader) if form == 2 else 8 if form == 1 else 4)
+        kept += b"" if number in numbers else message[start:reader.at]
+    return kept
+
+
 def fail_own(call: Call, body: bytes, kind: str) -> bytes | None:
     """The same for Kvorum's own responses, which have no items."""
     def put(name: str, value: int | bytes) -> bytes:
@@ -117,7 +131,7 @@ def fail_own(call: Call, body: bytes, kind: str) -> bytes | None:
         tag = int(found[2]) << 3
         return write_varint(tag) + write_varint(value) if isinstance(value, int) else write_varint(tag | 2) + write_varint(len(value)) + value
     if call.api == "Status":
-        return body + put("denied", b"by the proxy") if kind == "denial" else None
+        return without(body, {STATUS_METRICS}) + put("denied", b"by the proxy") if kind == "denial" else None
     denial = put("denied", 1) if kind == "denial" else b""
     return put("error", CLUSTER_DENIED if kind == "denial" else REQUEST_TIMED_OUT) + put("error", b"by the proxy") + denial
 

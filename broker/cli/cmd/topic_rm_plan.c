@@ -142,7 +142,8 @@ static json_t *describe_topic(struct cli_client *c, struct kb_arena *arena,
     uint64_t bytes = live != NULL ? cli_trash_size(trash, live) : 0;
     const uint64_t mark = cli_gaps_mark();
     json_auto_t *names = t != NULL ? groups_of(c, arena, groups, t) : json_array();
-    const bool is_known = c->metadata != NULL && (t == NULL || t->error_code == KW_NONE);
+    const bool is_known = c->metadata != NULL &&
+                          (t != NULL ? t->error_code : c->metadata->error_code) == KW_NONE;
     const bool knows_groups = !cli_gaps_excuse(mark) && groups->complete && is_known;
     if (!is_known)
         kb_buf_printf(text, "\"%s\" (its partitions are unknown", name);
