@@ -38,14 +38,14 @@ def expect_pages_without_quorum(page, c, url, dead):
     page.goto(f"{url}/#/brokers?name={dead}")
     expect(cells(page, "Replicas", 4)).to_have_text(["Offline"] * 6)
     expect(page.locator(".tiles")).to_contain_text("Replicas in sync0 / 6")
-    # The test waits, because a node stops naming leaders to clients only after it has been cut off for a moment.
-    listed = wait_for(lambda: (t := c.report("topic", "ls")["topics"][0])["leaderless"] == 6 and t, "the last leaders to go")
+    # The test waits, because for a moment after it is cut off, the survivor does not name even itself as a leader.
+    listed = wait_for(lambda: (t := c.report("topic", "ls")["topics"][0])["leaderless"] == counts["leaderless"] == 4 and t, "the survivor's leaders")
     assert listed["under_replicated"] == counts["under_replicated"] == 6
     page.goto(f"{url}/#/topics")
-    expect(cells(page, "All topics", 2)).to_have_text(["6 leaderless"])
+    expect(cells(page, "All topics", 2)).to_have_text(["4 leaderless"])
     page.goto(f"{url}/#/topics?name=orders&tab=partitions")
-    conditions = [p["condition"] for p in c.report("topic", "describe", "orders")["topics"][0]["partitions"]]
-    assert conditions == ["leaderless"] * 6
+    conditions = wait_for(lambda: sorted(found := [p["condition"] for p in c.report("topic", "describe", "orders")["topics"][0]["partitions"]])
+                          == ["below min ISR"] * 2 + ["leaderless"] * 4 and found, "the same in topic describe")
     expect(cells(page, "Partitions", 2)).to_have_text([capital(condition) for condition in conditions])
 
 
