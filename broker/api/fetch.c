@@ -183,7 +183,7 @@ static struct fetch_partition *next_listed(const struct fetch_session *s,
                                            const struct fetch_partition *after)
 {
     if (!s->incremental)
-        return after != NULL ? after->hh.next : s->map;
+        return after != NULL ? after->next_named : s->first_named;
     struct fetch_partition *p = after != NULL ? TAILQ_NEXT(after, order) : TAILQ_FIRST(&s->due);
     while (p != NULL && !is_news(p->item))
         p = TAILQ_NEXT(p, order);
@@ -200,7 +200,9 @@ static bool build(struct fetch_op *op, struct kb_chain *chains, struct kw_fetch_
                                                           count);
     struct kw_fetch_response_topic *t = NULL;
     const struct fetch_partition *last = NULL;
-    resp->responses = api_new_array(rq, struct kw_fetch_response_topic, count);
+    /* A full response has the order of its request, and so no more entries for topics. */
+    resp->responses = api_new_array(rq, struct kw_fetch_response_topic,
+                                    s->incremental ? count : (size_t)op->req->topics_count);
     if (resp->responses == NULL || w == NULL)
         return false;
     for (const struct fetch_partition *p = NULL; (p = next_listed(s, last)) != NULL;
@@ -694,14 +696,19 @@ void api_fetch(struct node_request *rq)
     api_leader_wait_init(&op->leaders, rq);
     op->leaders.from_follower = rq->header.api_version >= 11 ||
                                 req->replica_id == API_DEBUGGING_REPLICA_ID;
+    struct fetch_cursor known = fetch_cursor_of(rq);
     for (int32_t i = 0; i < req->topics_count; i++) {
+        fetch_cursor_enter(&known, &req->topics[i]);
         struct api_partition_ref ref = {
             .topic = rq->header.api_version >= 13 ? kw_str_null() : req->topics[i].topic,
             .topic_id = req->topics[i].topic_id};
         for (int32_t k = 0; k < req->topics[i].partitions_count; k++) {
             ref.index = req->topics[i].partitions[k].partition;
             ref.leader_epoch = req->topics[i].partitions[k].current_leader_epoch;
-            api_leader_wait_add(&op->leaders, ref);
+            if (fetch_cursor_is_quiet(&known, &req->topics[i].partitions[k]))
+                op->leaders.ready_count++;
+            else
+                api_leader_wait_add(&op->leaders, ref);
         }
     }
     /* max_wait_ms is how long records may be held back, and is often shorter than the creation of a

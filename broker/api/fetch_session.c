@@ -1,9 +1,11 @@
 #include "broker/api/fetch_session.h"
 
 #include "broker/node/base/shares.h"
+#include "broker/node/coord/hints.h"
 #include "broker/node/peer/liveness.h"
 #include "broker/node/quorum/freshness.h"
 
+#include "proto/base/crc32c.h"
 #include "proto/base/siphash.h"
 #include "proto/kafka/roles.h"
 
@@ -14,12 +16,18 @@ struct api_fetch_sessions {
     size_t bytes;             /* of all of them */
     uint32_t top_application; /* that holds the most */
     uint64_t next_tally_ms;
+    /* The sessions that are kept between two requests of a connection. */
+    struct kb_map by_connection;
+    TAILQ_HEAD(, fetch_session) kept; /* least recently used first */
+    size_t kept_bytes;
 };
 
 enum {
     PARTITION_BYTES_MORE = 32, /* hash table, allocator */
     CLIENT_ID_BYTES_MAX = 128,
     TALLY_MS = 1000,
+    KEPT_PARTITIONS_MIN = 16, /* a smaller session is not worth keeping for its connection */
+    KEPT_MS = 10000,          /* after so long unused, it gives way to that of another connection */
     /* Whether a leader is sure enough to report a divergence changes with time alone. */
     SCAN_MS = 5000,
 };
@@ -54,6 +62,7 @@ static struct api_fetch_sessions *sessions_of(struct node *n)
     if (api_state(n)->fetch_sessions == NULL) {
         api_state(n)->fetch_sessions = kb_new(struct api_fetch_sessions);
         TAILQ_INIT(&api_state(n)->fetch_sessions->lru);
+        TAILQ_INIT(&api_state(n)->fetch_sessions->kept);
     }
     return api_state(n)->fetch_sessions;
 }
@@ -73,6 +82,7 @@ static void partition_drop(struct fetch_session *s, struct fetch_partition *p)
 static void session_free(struct node *n, struct fetch_session *s)
 {
     kb_flow_give(&n->flow, s->charged_bytes);
+    node_close_watch_remove(&s->watch);
     while (s->map != NULL)
         partition_drop(s, s->map);
     (void)kb_free((void *)s->owner.principal);
@@ -115,6 +125,78 @@ static void set_owner(struct fetch_session *s, const struct node_request *rq)
                                     .client_id = kw_str_of(copy)};
     s->application = node_sender_application(&s->owner);
 }
+
+/* ---- sessions that are kept for a connection ---- */
+
+static struct fetch_session *kept_take(struct node *n, struct fetch_session *s)
+{
+    struct api_fetch_sessions *t = sessions_of(n);
+    (void)kb_map_remove(&t->by_connection, s->connection);
+    TAILQ_REMOVE(&t->kept, s, lru);
+    t->kept_bytes -= s->bytes;
+    return s;
+}
+
+static void on_close(struct node_close_watch *w)
+{
+    struct fetch_session *s = (struct fetch_session *)w;
+    if (!s->in_use)
+        session_free(s->node, kept_take(s->node, s));
+}
+
+/* Frees those that were last used before that time, until the cache has room for so many bytes. */
+static bool kept_give_way(struct node *n, size_t bytes, uint64_t before_ms)
+{
+    struct api_fetch_sessions *t = sessions_of(n);
+    while (t->bytes + t->kept_bytes + bytes > kept_bytes_max(n)) {
+        if (TAILQ_EMPTY(&t->kept) || TAILQ_FIRST(&t->kept)->used_ms >= before_ms)
+            return false;
+        session_free(n, kept_take(n, TAILQ_FIRST(&t->kept)));
+    }
+    return true;
+}
+
+static bool keep_for_connection(struct node *n, struct fetch_session *s)
+{
+    struct api_fetch_sessions *t = sessions_of(n);
+    if (!s->watch.registered || s->count < KEPT_PARTITIONS_MIN ||
+        kb_flow_applies(&n->flow, KB_FLOW_SHRINK) ||
+        kb_map_get(&t->by_connection, s->connection) != NULL ||
+        !kept_give_way(n, s->bytes, s->used_ms > KEPT_MS ? s->used_ms - KEPT_MS : 0))
+        return false;
+    kb_flow_give(&n->flow, s->charged_bytes);
+    s->charged_bytes = 0;
+    (void)kb_map_put(&t->by_connection, s->connection, s);
+    TAILQ_INSERT_TAIL(&t->kept, s, lru);
+    t->kept_bytes += s->bytes;
+    return true;
+}
+
+/* fetch_session_refresh covers the rest. */
+static uint32_t client_hash(const struct node_request *rq)
+{
+    const struct kw_fetch_request *req = rq->message;
+    const struct kw_str texts[] = {rq->header.client_id, req->rack_id, kw_str_of(rq->principal),
+                                   kw_str_of(rq->client_host)};
+    uint32_t hash = (uint32_t)rq->header.api_version << 16 | (uint16_t)req->replica_id;
+    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+        hash = kb_crc32c(hash + 1, texts[i].data, texts[i].size > 0 ? (size_t)texts[i].size : 0);
+    return hash;
+}
+
+/* NULL unless this request can continue a kept session. A failover hint needs a read of each
+ * partition. */
+static struct fetch_session *kept_for(struct node_request *rq)
+{
+    struct fetch_session *s = kb_map_get(&sessions_of(rq->node)->by_connection,
+                                         node_request_connection(rq));
+    const bool continues = s != NULL &&
+                           ((const struct kw_fetch_request *)rq->message)->session_epoch <= 0 &&
+                           s->client_hash == client_hash(rq) && !coord_hints_are_pending(rq);
+    return continues ? s : NULL;
+}
+
+/* ---- sessions with an id ---- */
 
 /* The application that holds most of a full cache. */
 struct top_holder {
@@ -220,6 +302,8 @@ static void session_keep(struct node *n, struct fetch_session *s)
     TAILQ_INSERT_TAIL(&t->lru, s, lru);
     t->count++;
     t->bytes += s->bytes;
+    node_close_watch_remove(&s->watch);
+    (void)kept_give_way(n, 0, UINT64_MAX);
 }
 
 /* ---- due and quiet partitions ---- */
@@ -270,47 +354,112 @@ void fetch_session_refresh(struct fetch_session *s, const struct node_request *r
 /* ---- what a request changes
  * --------------------------------------------------------------------------- */
 
-static bool take_partition(struct fetch_session *s, struct node_request *rq,
-                           const struct kb_uuid *id, struct kw_str topic,
-                           const struct kw_fetch_request_partition *q)
+void fetch_cursor_enter(struct fetch_cursor *c, const struct kw_fetch_request_topic *t)
 {
-    struct fetch_partition *p = NULL;
-    const struct fetch_key key = {*id, q->partition};
-    HASH_FIND(hh, s->map, &key, sizeof(key), p);
-    if (p == NULL) {
-        int32_t topic_size = s->uses_ids ? 0 : topic.size;
-        p = kb_realloc(NULL, sizeof(*p) + (size_t)topic_size);
-        *p = (struct fetch_partition){.wait.fn = on_wake,
-                                      .session = s,
-                                      .key = key,
-                                      .sent_hw = -1,
-                                      .sent_log_start = -1,
-                                      .topic_size = topic_size};
-        if (topic_size > 0)
-            memcpy(p->topic, topic.data, (size_t)topic_size);
-        HASH_ADD(hh, s->map, key, sizeof(p->key), p);
-        s->count++;
-        s->bytes += partition_bytes(p);
-    }
-    /* Unlike ListOffsets and OffsetForLeaderEpoch, here every negative epoch means none. */
-    p->current_leader_epoch = q->current_leader_epoch >= 0 ? q->current_leader_epoch : -1;
-    p->last_fetched_epoch = q->last_fetched_epoch >= 0 ? q->last_fetched_epoch : -1;
-    p->offset = q->fetch_offset;
-    p->max_bytes = q->partition_max_bytes;
-    set_due(p);
-    return s->bytes <= rq->arena.limit_bytes;
+    if (c->session != NULL)
+        c->topic_id = key_id(c->session, &t->topic_id, t->topic);
 }
 
-/* False when it is too much for one request. */
-static bool take_all(struct fetch_session *s, struct node_request *rq,
-                     const struct kw_fetch_request *req)
+/* Clients repeat their order, or rotate it, so most partitions need no lookup. */
+static struct fetch_partition *cursor_find(struct fetch_cursor *c, int32_t index)
 {
+    const struct fetch_key key = {c->topic_id, index};
+    struct fetch_partition *p = c->expected;
+    if (p == NULL || memcmp(&p->key, &key, sizeof(key)) != 0)
+        HASH_FIND(hh, c->session->map, &key, sizeof(key), p);
+    c->expected = p != NULL ? p->next_named : c->expected;
+    return p;
+}
+
+/* Unlike ListOffsets and OffsetForLeaderEpoch, here every negative epoch means none. */
+static int32_t epoch_of(int32_t epoch)
+{
+    return epoch >= 0 ? epoch : -1;
+}
+
+static bool is_as_before(const struct fetch_partition *p,
+                         const struct kw_fetch_request_partition *q)
+{
+    return p->offset == q->fetch_offset && p->max_bytes == q->partition_max_bytes &&
+           p->current_leader_epoch == epoch_of(q->current_leader_epoch) &&
+           p->last_fetched_epoch == epoch_of(q->last_fetched_epoch);
+}
+
+struct fetch_cursor fetch_cursor_of(struct node_request *rq)
+{
+    const struct fetch_session *s = kept_for(rq);
+    return (struct fetch_cursor){s, s != NULL ? s->first_named : NULL};
+}
+
+bool fetch_cursor_is_quiet(struct fetch_cursor *c, const struct kw_fetch_request_partition *q)
+{
+    const struct fetch_partition *p = c->session != NULL ? cursor_find(c, q->partition) : NULL;
+    return p != NULL && !p->due && is_as_before(p, q);
+}
+
+static struct fetch_partition *partition_add(struct fetch_session *s, struct fetch_key key,
+                                             struct kw_str topic)
+{
+    int32_t topic_size = s->uses_ids ? 0 : topic.size;
+    struct fetch_partition *p = kb_realloc(NULL, sizeof(*p) + (size_t)topic_size);
+    *p = (struct fetch_partition){.wait.fn = on_wake,
+                                  .session = s,
+                                  .key = key,
+                                  .sent_hw = -1,
+                                  .sent_log_start = -1,
+                                  .named_in = s->full_requests - 1,
+                                  .topic_size = topic_size};
+    if (topic_size > 0)
+        memcpy(p->topic, topic.data, (size_t)topic_size);
+    HASH_ADD(hh, s->map, key, sizeof(p->key), p);
+    s->count++;
+    s->bytes += partition_bytes(p);
+    set_due(p);
+    return p;
+}
+
+/* A full request leaves the session with exactly its partitions, and those that are due are read in
+ * its order. False when it is too much for one request. */
+static bool take_all(struct fetch_session *s, struct node_request *rq,
+                     const struct kw_fetch_request *req, bool is_full)
+{
+    struct fetch_cursor c = {s, is_full ? s->first_named : NULL};
+    struct fetch_partition **link = &s->first_named;
+    size_t named = 0;
+    s->full_requests += is_full;
     for (int32_t i = 0; i < req->topics_count; i++) {
         const struct kw_fetch_request_topic *t = &req->topics[i];
-        const struct kb_uuid id = key_id(s, &t->topic_id, t->topic);
-        for (int32_t k = 0; k < t->partitions_count; k++)
-            if (!take_partition(s, rq, &id, t->topic, &t->partitions[k]))
+        fetch_cursor_enter(&c, t);
+        for (int32_t k = 0; k < t->partitions_count; k++) {
+            const struct kw_fetch_request_partition *q = &t->partitions[k];
+            struct fetch_partition *p = cursor_find(&c, q->partition);
+            if (p == NULL)
+                p = partition_add(s, (struct fetch_key){c.topic_id, q->partition}, t->topic);
+            if (s->bytes > rq->arena.limit_bytes)
                 return false;
+            if (!is_full || !is_as_before(p, q))
+                set_due(p);
+            p->current_leader_epoch = epoch_of(q->current_leader_epoch);
+            p->last_fetched_epoch = epoch_of(q->last_fetched_epoch);
+            p->offset = q->fetch_offset;
+            p->max_bytes = q->partition_max_bytes;
+            if (!is_full) /* next_named may lead to a forgotten partition */
+                c.expected = NULL;
+            if (!is_full || p->named_in == s->full_requests)
+                continue;
+            p->named_in = s->full_requests;
+            *link = p;
+            link = &p->next_named;
+            named++;
+            if (p->due)
+                fetch_session_rotate(s, p);
+        }
+    }
+    *link = NULL;
+    for (struct fetch_partition *p = s->map, *next = NULL; is_full && named < s->count; p = next) {
+        next = p->hh.next;
+        if (p->named_in != s->full_requests)
+            partition_drop(s, p);
     }
     return true;
 }
@@ -344,7 +493,7 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
         return KW_INVALID_FETCH_SESSION_EPOCH;
     s->epoch = s->epoch == INT32_MAX ? 1 : s->epoch + 1;
     size_t before = s->bytes;
-    bool good = take_all(s, rq, req);
+    bool good = take_all(s, rq, req, false);
     forget(s, req);
     t->bytes = t->bytes - before + s->bytes;
     s->in_use = true; /* and stays when room is made */
@@ -356,14 +505,36 @@ static enum kw_error continue_session(struct node_request *rq, const struct kw_f
     }
     TAILQ_REMOVE(&t->lru, s, lru);
     TAILQ_INSERT_TAIL(&t->lru, s, lru);
+    (void)kept_give_way(n, 0, UINT64_MAX);
     s->incremental = true;
     if (s->count == 0) { /* as in Kafka, the session ends, and the request is served without it */
         session_remove(n, s);
         s->incremental = false;
-        (void)take_all(s, rq, req);
+        (void)take_all(s, rq, req, true);
     }
     *ret = s;
     return KW_NONE;
+}
+
+static struct fetch_session *session_for_full_request(struct node_request *rq)
+{
+    struct node *n = rq->node;
+    struct fetch_session *s = kb_map_get(&sessions_of(n)->by_connection,
+                                         node_request_connection(rq));
+    if (s != NULL && s == kept_for(rq)) {
+        s->in_use = true;
+        return kept_take(n, s);
+    }
+    if (s != NULL)
+        session_free(n, kept_take(n, s));
+    s = session_new(rq->header.api_version >= 13);
+    s->node = n;
+    s->connection = node_request_connection(rq);
+    s->client_hash = client_hash(rq);
+    s->watch.fn = on_close;
+    if (rq->client != NULL)
+        node_close_watch_add(rq->client, &s->watch);
+    return s;
 }
 
 enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_request *req,
@@ -378,13 +549,14 @@ enum kw_error fetch_session_open(struct node_request *rq, const struct kw_fetch_
         if (old != NULL && strcmp(old->owner.principal, rq->principal) == 0)
             session_remove(n, old);
     }
-    struct fetch_session *s = session_new(rq->header.api_version >= 13);
-    if (!take_all(s, rq, req)) {
+    struct fetch_session *s = session_for_full_request(rq);
+    if (!take_all(s, rq, req, true)) {
         session_free(n, s);
         return KW_UNKNOWN_SERVER_ERROR;
     }
     if (rq->header.api_version >= 7 && req->session_epoch == 0) {
-        set_owner(s, rq);
+        if (s->owner.principal == NULL)
+            set_owner(s, rq);
         session_keep(n, s);
     }
     if (s->id == 0) {
@@ -400,7 +572,7 @@ void fetch_session_done(struct node *n, struct fetch_session *s)
     s->in_use = false;
     s->used_ms = node_now(n);
     s->incremental = false;
-    if (s->id == 0)
+    if (s->id == 0 && !keep_for_connection(n, s))
         session_free(n, s);
 }
 
@@ -422,5 +594,8 @@ void api_fetch_sessions_free(struct node *n)
         HASH_DELETE(hh, api_state(n)->fetch_sessions->by_id, s);
         session_free(n, s);
     }
+    while (!TAILQ_EMPTY(&sessions_of(n)->kept))
+        session_free(n, kept_take(n, TAILQ_FIRST(&sessions_of(n)->kept)));
+    kb_map_release(&sessions_of(n)->by_connection);
     api_state(n)->fetch_sessions = kb_free(api_state(n)->fetch_sessions);
 }

@@ -14,7 +14,11 @@
  *
  * Each partition of a session is either due or quiet. A fetch reads only those that are due. A
  * quiet one had nothing to report at its last read, and has a registered wait that makes it due
- * again. */
+ * again.
+ *
+ * Most clients open no session, and name all partitions in each request. The session of such a
+ * request is kept for the next one of its connection, in which only the changed partitions become
+ * due. Those sessions use what the others leave of the cache, and their loss costs only time. */
 
 enum {
     FETCH_SESSION_PARTITIONS_MAX = 10000, /* of one session; larger requests get no session */
@@ -40,6 +44,8 @@ struct fetch_partition {
     int64_t sent_last_stable;
     int64_t sent_log_start;
     TAILQ_ENTRY(fetch_partition) order; /* while it is due */
+    struct fetch_partition *next_named; /* in the last full request */
+    uint32_t named_in;                  /* the number of the last full request that had it */
     UT_hash_handle hh;
     int32_t topic_size;
     bool due;
@@ -47,7 +53,11 @@ struct fetch_partition {
 };
 
 struct fetch_session {
-    int32_t id; /* 0 = only for this request */
+    struct node_close_watch watch; /* first; registered while it may be kept for its connection */
+    struct node *node;
+    uint64_t connection;
+    uint32_t client_hash; /* of what else decides the response for a partition */
+    int32_t id;           /* 0 = the client knows of no session */
     int32_t epoch;
     /* Of a cached session, with its own strings. No other principal may use or close it. */
     struct node_sender owner;
@@ -70,8 +80,10 @@ struct fetch_session {
     uint64_t used_ms;
     size_t count;
     size_t bytes;
-    size_t charged_bytes;              /* to the budget of answers: of one that is not kept */
-    struct fetch_partition *map;       /* iterates in the order of the requests */
+    size_t charged_bytes; /* to the budget of answers: of one that is not kept */
+    struct fetch_partition *map;
+    struct fetch_partition *first_named; /* in the last full request */
+    uint32_t full_requests;
     TAILQ_HEAD(, fetch_partition) due; /* in answering order */
     TAILQ_ENTRY(fetch_session) lru;
     UT_hash_handle hh;
@@ -82,6 +94,18 @@ static inline struct kw_str fetch_partition_topic(const struct fetch_partition *
 {
     return p->session->uses_ids ? kw_str_null() : (struct kw_str){p->topic, p->topic_size};
 }
+
+/* Follows a request's partitions through the session that is kept for its connection. It is valid
+ * during one event. */
+struct fetch_cursor {
+    const struct fetch_session *session; /* NULL if none is kept */
+    struct fetch_partition *expected;
+    struct kb_uuid topic_id;
+};
+struct fetch_cursor fetch_cursor_of(struct node_request *rq);
+void fetch_cursor_enter(struct fetch_cursor *c, const struct kw_fetch_request_topic *t);
+/* Whether this partition of that topic is quiet, and is requested as before. */
+bool fetch_cursor_is_quiet(struct fetch_cursor *c, const struct kw_fetch_request_partition *q);
 
 /* The session this request belongs to, updated by it: KW_NONE and *ret (an in-use session: give it
  * back with fetch_session_done), or the top-level error; KW_UNKNOWN_SERVER_ERROR: it asks for more

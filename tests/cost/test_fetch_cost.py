@@ -10,6 +10,7 @@ from test_cost import SETTINGS
 
 NARROW, WIDE = 100, 1000
 PASSES, RECORDS = 3, 10
+IDLE_PARTITION_MAX = 2000  # instructions, which include its place in the response
 
 
 class Topic:
@@ -61,6 +62,16 @@ def wake_up_without_session(topic, count, take):
     return cost
 
 
+def repeated_without_session(topic, count, take):
+    for record in range(RECORDS + 1):
+        topic.wait(count, min_bytes=1)
+        topic.write(b"x")
+        assert topic.received() == [(topic.end - 1, b"x")]
+        if record == 0:
+            take()
+    return take()
+
+
 def test_fetch_instructions(bench, note):
     def wrap(broker):
         # Only the fetch's handler and its wake-ups are counted. Ticks and Produce requests would hide a difference.
@@ -82,3 +93,6 @@ def test_fetch_instructions(bench, note):
         narrow, wide = (min(run(topic, count, take) for _ in range(PASSES)) // RECORDS for count in (NARROW, WIDE))
         note(f"{run.__name__}: {narrow} instructions with {NARROW} partitions, {wide} with {WIDE}")
         assert 0 < wide <= ratio_max * narrow
+    narrow, wide = (min(repeated_without_session(topic, count, take) for _ in range(PASSES)) // RECORDS for count in (NARROW, WIDE))
+    note(f"repeated_without_session: {(each := (wide - narrow) // (WIDE - NARROW))} instructions for each idle partition")
+    assert 0 < each < IDLE_PARTITION_MAX

@@ -150,11 +150,16 @@ static bool needs_another(const struct mention *stranded, uint64_t hinted_ms)
                                               hinted_ms < stranded->first_ms + REPEAT_FOR_MS);
 }
 
+bool coord_hints_are_pending(struct node_request *rq)
+{
+    return rq->node->coord->hints->stranded.count > 0 &&
+           node_request_needs(rq, KW_WORKAROUND_FAILOVER_HINT);
+}
+
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition)
 {
     struct coord_hints *h = rq->node->coord->hints;
-    if (h->stranded.count == 0 || h->hinted.count >= KEYS_MAX ||
-        !node_request_needs(rq, KW_WORKAROUND_FAILOVER_HINT))
+    if (h->hinted.count >= KEYS_MAX || !coord_hints_are_pending(rq))
         return false;
     uint64_t now_ms = node_now(rq->node);
     const struct group_reader sender = {kw_str_of(rq->client_host), rq->header.client_id, topic,

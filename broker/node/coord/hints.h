@@ -13,6 +13,8 @@
 /* Whether this partition of a Fetch request must fail as a hint. True once for each connection, and
  * every 2 s for a while if the member stays away. */
 bool coord_hints_take(struct node_request *rq, struct kw_str topic, int32_t partition);
+/* False if that cannot be true of any partition of this request. */
+bool coord_hints_are_pending(struct node_request *rq);
 /* Until when a Fetch response should wait, because a broker has just died and a hint may follow.
  * Monotonic ms; 0: it need not wait. */
 uint64_t coord_hints_expected_until(struct node_request *rq);
