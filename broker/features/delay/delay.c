@@ -14,7 +14,9 @@ enum {
     SAMPLES = 64, /* in one delay */
     PAUSE_MS = 20,
     SLOW_PAUSE_MS = 1000, /* after a search that failed or needed the bucket */
-    OVERDUE_MS = 1000,    /* a search that is this late leaves the due end unknown */
+    UNREAD_PAUSE_MS =
+        1000,          /* while no consumer asks, only reports and retention need the due end */
+    OVERDUE_MS = 1000, /* a search that is this late leaves the due end unknown */
 };
 
 struct sample {
@@ -31,7 +33,9 @@ struct node_delay {
     int64_t high_watermark; /* as last sampled */
     bool searching;
     int64_t search_end;
-    uint64_t search_ms; /* the next search does not begin earlier */
+    uint64_t search_ms;        /* the next search does not begin earlier */
+    uint64_t unread_search_ms; /* the same while no consumer asks */
+    bool postponed;            /* until then, although a search is due */
     struct kb_timer *timer;
     uint64_t timer_ms; /* UINT64_MAX unless it is armed */
     size_t samples_count;
@@ -87,8 +91,10 @@ static bool needs_search(const struct node_delay *d)
 static void schedule(struct node_delay *d)
 {
     uint64_t at_ms = oldest_sample_due_ms(d);
-    if (needs_search(d) && d->search_ms < at_ms)
-        at_ms = d->search_ms;
+    uint64_t search_ms = d->postponed && !node_gate_has_readers(d->partition) ? d->unread_search_ms
+                                                                              : d->search_ms;
+    if (needs_search(d) && search_ms < at_ms)
+        at_ms = search_ms;
     if (at_ms >= d->timer_ms)
         return;
     uint64_t now_ms = node_now(d->node);
@@ -150,6 +156,7 @@ static void search(struct node_delay *d)
 {
     d->searching = true;
     d->gate.asked = false;
+    d->unread_search_ms = node_now(d->node) + UNREAD_PAUSE_MS;
     d->search_end = plan_search(&d->gate, &d->search);
     d->search.done = on_found;
     node_list_offset(&d->search);
@@ -164,7 +171,11 @@ static void on_timer(void *arg)
         advance(d, d->samples[0].high_watermark);
         memmove(d->samples, d->samples + 1, --d->samples_count * sizeof(d->samples[0]));
     }
-    if (needs_search(d) && d->search_ms <= now_ms)
+    const bool is_due = needs_search(d) && d->search_ms <= now_ms;
+    d->postponed = is_due && now_ms < d->unread_search_ms && !node_gate_has_readers(d->partition);
+    if (d->postponed)
+        d->gate.known_ms = 0; /* so the next reader does not stop at the old due end */
+    else if (is_due)
         search(d);
     schedule(d);
 }

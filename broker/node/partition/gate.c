@@ -12,10 +12,14 @@ void node_gate_update(struct node_partition *p)
     KB_ASSERT(p->gate == NULL || p->gate->due_end <= rep_hw(p->rep));
 }
 
+bool node_gate_has_readers(const struct node_partition *p)
+{
+    return p->gate->asked || !TAILQ_EMPTY(&p->fetch_waits);
+}
+
 bool node_gate_is_watched(const struct node_partition *p)
 {
-    return p->leading ||
-           (rep_state(p->rep) == REP_FOLLOWER && (p->gate->asked || !TAILQ_EMPTY(&p->fetch_waits)));
+    return p->leading || (rep_state(p->rep) == REP_FOLLOWER && node_gate_has_readers(p));
 }
 
 int64_t node_gate_plan_search(struct node_partition *p, struct node_list_offset_op *ret)

@@ -21,6 +21,8 @@ struct node_gate_type {
     int64_t (*plan_search)(const struct node_gate *gate, struct node_list_offset_op *ret);
     void (*free)(struct node_gate *gate);
 };
+/* A consumer waits, or has asked since the last search. p must have a gate. */
+bool node_gate_has_readers(const struct node_partition *p);
 /* Somebody needs the due end of p's gate. A leader does, because it reports how many records wait.
  */
 bool node_gate_is_watched(const struct node_partition *p);
