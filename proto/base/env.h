@@ -308,6 +308,8 @@ struct kb_read {
     uint64_t position;
     void *buffer;
     size_t size;
+    /* May be NULL. Runs on the reader's thread before `done`, unless the read has failed. */
+    void (*inspect)(struct kb_read *r, size_t size);
     void (*done)(struct kb_read *r, int64_t result); /* bytes read or negative */
     struct kb_read *next_;
     struct kb_env *env_;

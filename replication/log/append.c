@@ -273,6 +273,7 @@ static void append_note(struct log *log, struct kb_block *block, size_t position
     s->written_wall_ms = kb_env_wall_ms(log->env);
     if (s->size_bytes == 0 && log->config.tiered) /* its age counts from its first batch */
         s->made_wall_ms = s->written_wall_ms;
+    s->may_have_empty |= h->record_count == 0;
     log_index_add(&log->index, (uint32_t)(h->last_offset - s->base_offset), (uint32_t)s->size_bytes,
                   h->size, h->max_timestamp);
     if (log_epochs_assign(&log->epochs, h->epoch, h->base_offset))

@@ -153,19 +153,25 @@ void log_cache_drop(struct log *log)
     log->cached_capacity = log->cached_head = 0;
 }
 
-bool log_cache_read(struct log *log, struct log_read *r, int64_t bound)
+size_t log_cache_batches_from(struct log *log, int64_t offset)
 {
-    if (log->cached_count == 0 || r->offset < cached_at(log, 0)->base_offset)
-        return false;
     size_t low = 0; /* below low: last < offset */
     size_t high = log->cached_count;
     while (low < high) {
         size_t middle = low + (high - low) / 2;
-        if (cached_at(log, middle)->last_offset < r->offset)
+        if (cached_at(log, middle)->last_offset < offset)
             low = middle + 1;
         else
             high = middle;
     }
+    return log->cached_count - low;
+}
+
+bool log_cache_read(struct log *log, struct log_read *r, int64_t bound)
+{
+    if (log->cached_count == 0 || r->offset < cached_at(log, 0)->base_offset)
+        return false;
+    const size_t low = log->cached_count - log_cache_batches_from(log, r->offset);
     struct kb_block *run = NULL; /* neighbours in one block become one slice */
     size_t run_from = 0;
     size_t run_size = 0;

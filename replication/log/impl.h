@@ -40,6 +40,16 @@ struct log_segment {
      * further on, and readahead, make pages resident that nobody has looked at. A read that meets
      * a wrong CRC makes such others of all bytes from there on. */
     uint64_t sound_to, sound_from;
+    bool may_have_empty; /* those bytes may include a batch without records */
+};
+
+/* read_skip.c: the offset index of the closed segment in which a consumer catches up. */
+struct log_skip {
+    struct log_index index;
+    uint32_t serial;
+    uint64_t used_ms; /* 0: there is none */
+    bool loading;
+    bool passed; /* the last read has reached the segment's end */
 };
 
 /* Something of ours that the world holds: a write, a job, a read. Linked while it does, so that
@@ -182,6 +192,7 @@ struct log {
     uint32_t aborted_removals;
     struct log_corruption corrupt;
     struct log_saves saves;
+    struct log_skip skip;
     bool lacks_segment; /* presence.c */
     int64_t lacking_base_offset;
     struct kb_buf producers_below; /* of a reset under way: what its files get */
@@ -370,6 +381,8 @@ void log_cache_trim(struct log *log, int64_t offset);
 /* Fill r from memory: true when its offset is cached (the answer may be empty). bound and r as in
  * log_read, bound being at most the written offset. */
 bool log_cache_read(struct log *log, struct log_read *r, int64_t bound);
+/* How many cached batches end at this offset or later. */
+size_t log_cache_batches_from(struct log *log, int64_t offset);
 void log_cache_drop(struct log *log);
 
 /* ---- read.c ---- */

@@ -494,6 +494,7 @@ struct log *log_free(struct log *log)
     }
     free(log->segments);
     log_index_release(&log->index);
+    log_index_release(&log->skip.index);
     log_epochs_release(&log->epochs);
     (void)log_producers_free(log->producers);
     kb_buf_release(&log->producers_below);

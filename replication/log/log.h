@@ -279,6 +279,7 @@ struct log_read {
     bool as_files; /* memory is short: the answer is file ranges only, which keep none of it */
     bool parsed;   /* the reader needs the bytes: no file ranges. as_files then asks for `file`. */
     bool doubted;  /* the reader has refused these bytes: nothing is given without a look at them */
+    bool may_skip; /* for a consumer: the headers within a long, resident range go unchecked */
     void (*done)(struct log_read *r, int result);
     void *user;
     /* The answer: whole batches, the first holds `offset`. Empty when nothing lies below the bound

@@ -339,6 +339,14 @@ int log_proof_range(const struct log *log, const struct log_segment *segment, co
             g->first_offset = h.base_offset;
         g->size = behind;
         g->next_offset = f.expected = h.last_offset + 1;
+        /* Within one epoch of the log, each batch of a run is proved by the one before it. */
+        if (at == 0 && g->run_bytes > behind && corrupt == NULL &&
+            log_head_parse(p + g->run_bytes, available - (size_t)g->run_bytes, &next) &&
+            log_epochs_at(&log->epochs, next.base_offset) ==
+                log_epochs_at(&log->epochs, h.base_offset)) {
+            g->size = g->run_bytes;
+            g->next_offset = f.expected = next.base_offset;
+        }
     }
     return g->size == 0 && end != 0 ? -KB_ECORRUPT : 0;
 }

@@ -3,10 +3,10 @@
 
 #include "replication/log/read_parts.h"
 
-#define READ_SENDFILE_MIN (256u << 10) /* from here on a file range is cheaper */
 #define READ_RANGE_MAX (4u << 20)
 #define READ_PROBE_STEP (64u << 10)
 enum {
+    READ_CACHED_BATCHES_MAX = 256,
     READ_CALL_BYTES = 4096,   /* the least that a read counts */
     READ_SPARSE_BYTES = 7000, /* below this batch size, a call per header costs more than windows */
     READ_WALK_BYTES_MAX = 80 * READ_WINDOW_BYTES,
@@ -71,7 +71,7 @@ int log_heads_find(struct heads *hs, uint64_t position, const struct want *w, st
         return 0;
     }
     ret->first_offset = h.base_offset;
-    for (;;) {
+    for (bool skips = hs->index != NULL;; skips = false) {
         bool fits = ret->size + h.size <= w->max_bytes || (ret->size == 0 && w->min_one);
         if (h.last_offset >= w->bound || !fits)
             return 0;
@@ -80,6 +80,8 @@ int log_heads_find(struct heads *hs, uint64_t position, const struct want *w, st
         ret->size += h.size;
         ret->has_empty |= h.record_count == 0;
         ret->next_offset = h.last_offset + 1;
+        if (skips && (r = log_heads_skip(hs, w, ret)) < 0)
+            return r;
         if (ret->next_offset >= w->bound || ret->size >= w->max_bytes)
             return 0;
         r = log_heads_at(hs, position + ret->size, &h);
@@ -172,6 +174,8 @@ static void read_answer(struct log *log, struct log_read *r, const struct log_se
     r->file_position = g->position;
     r->has_empty = g->has_empty;
     log_hint_add(log, s->base_offset, g->next_offset, g->position + g->size);
+    if (s->serial == log->skip.serial)
+        log->skip.passed = g->position + g->size == s->size_bytes;
 }
 
 /* ---- at once ---- */
@@ -192,8 +196,11 @@ static bool range_is_sound(const struct log_segment *s, const struct range *g)
     return g->position + g->size <= s->sound_to || g->position >= s->sound_from;
 }
 
-void log_segment_is_sound(struct log_segment *s, uint64_t position, uint64_t size)
+void log_segment_is_sound(struct log_segment *s, const struct range *g)
 {
+    const uint64_t position = g->position;
+    const uint64_t size = g->size;
+    s->may_have_empty |= g->has_empty;
     if (position <= s->sound_to && position + size > s->sound_to)
         s->sound_to = position + size;
     if (position < s->sound_from && position + size >= s->sound_from)
@@ -208,8 +215,13 @@ static int read_resident(struct log *log, struct log_read *r, size_t segment, co
 {
     struct log_segment *s = log->segments[segment];
     struct heads hs = {.read = heads_read_now, .env = log->env, .file = s->file, .log = log};
-    if (w->max_bytes >= READ_SENDFILE_MIN && position + READ_SENDFILE_MIN <= s->size_bytes)
+    if (w->max_bytes >= READ_SENDFILE_MIN && position + READ_SENDFILE_MIN <= s->size_bytes) {
+        if (position >= s->sound_to && position + READ_SENDFILE_MIN <= s->sound_from)
+            return -KB_EAGAIN;     /* the walk would be in vain */
         hs.batch_bytes = SIZE_MAX; /* the first window could not hold the whole result */
+        hs.index = r->may_skip && !r->parsed ? log_skip_index(log, segment) : NULL;
+        hs.segment_base = s->base_offset;
+    }
     struct range g;
     int e = log_heads_find(&hs, position, w, &g);
     if (e < 0)
@@ -259,7 +271,12 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
         return -KB_ECORRUPT;
     if (corrupt != NULL && corrupt->from < bound)
         bound = corrupt->from;
-    if (!r->as_files && !r->doubted && log_cache_read(log, r, bound))
+    /* The cache has each small batch in a block of its own, so a long range of them is sent much
+     * faster from the file. */
+    const bool uses_cache = !r->as_files && !r->doubted;
+    const bool is_long = r->may_skip && !r->parsed && r->max_bytes >= READ_SENDFILE_MIN &&
+                         log_cache_batches_from(log, r->offset) >= READ_CACHED_BATCHES_MAX;
+    if (uses_cache && !is_long && log_cache_read(log, r, bound))
         return LOG_READ_OK;
     size_t segment = log_segment_find(log, r->offset);
     /* A truncation inside a corrupt range may have left later batches in a closed segment. */
@@ -278,6 +295,8 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
         if (e == LOG_READ_OK || e == -KB_ELIMIT)
             return e;
     }
+    if (uses_cache && is_long && log_cache_read(log, r, bound))
+        return LOG_READ_OK;
     struct cold_read c = {segment, known, position, intact, tries, block_bytes};
     return log_read_cold(log, r, &w, &c);
 }
@@ -287,5 +306,6 @@ int log_read(struct log *log, struct log_read *r)
     r->records = (struct kb_chain){0};
     r->file = NULL;
     r->op_ = NULL;
+    log_skip_expire(log);
     return log_read_try(log, r, 0, 0);
 }

@@ -1,9 +1,10 @@
 /* Reads that must wait for a disk. Where the position is known one read of a reader thread brings
- * the bytes, and the loop looks through them; else a job asks the index file and walks. Both check
- * CRCs: readers check what was not resident (rule 10.4). */
+ * the bytes, and that thread looks through them; else a job asks the index file and walks. Both
+ * check CRCs: readers check what was not resident (rule 10.4). */
 #include <stdlib.h>
 
 #include "proto/base/mutant.h"
+#include "replication/log/format/index_file.h"
 #include "replication/log/read_parts.h"
 
 #define READ_SLACK_BYTES (16u << 10) /* a sparse index points a little before the offset */
@@ -29,6 +30,8 @@ struct log_read_op {
     size_t available;         /* bytes of the block from the range's first on */
     bool met_damage;          /* a batch's CRC was wrong ... */
     uint64_t damage_position; /* ... there */
+    int verdict;              /* the results of fetch_look */
+    size_t at, larger;
 };
 #define OP_OF_FETCH(ptr) ((struct log_read_op *)((char *)(ptr)-offsetof(struct log_read_op, fetch)))
 
@@ -117,14 +120,15 @@ static int answer(struct log *log, struct log_read_op *op, struct log_read *r, s
         log_hint_add(log, op->segment_base, g->next_offset, g->position + g->size);
         s = log->segments[log_segment_find(log, g->first_offset)];
         if (s->base_offset == op->segment_base)
-            log_segment_is_sound(s, g->position, g->size);
+            log_segment_is_sound(s, g);
         else
             s = NULL;
     }
     r->file = s != NULL ? s->file : NULL;
     r->file_position = g->position;
     r->has_empty = g->has_empty;
-    if (r->as_files && !r->parsed && s != NULL) { /* checking the range has made it resident */
+    /* Checking the range has made it resident, and a long one is cheaper to send from there. */
+    if ((r->as_files || (r->may_skip && g->size >= READ_SENDFILE_MIN)) && !r->parsed && s != NULL) {
         kb_chain_add_file(&r->records, s->file, g->position, g->size);
         return 0;
     }
@@ -141,7 +145,9 @@ static int take_sound(struct log_read_op *op, const uint8_t *p, size_t size)
     const struct want *w = &op->want;
     g->size = 0;
     g->first_offset = g->next_offset = w->offset;
-    for (;;) {
+    g->run_bytes = 0;
+    uint64_t last_size = 0;
+    for (int32_t epoch = -1;;) {
         struct log_head h;
         if (!log_head_parse(p + g->size, size - g->size, &h) || h.size > size - g->size ||
             h.last_offset >= w->bound)
@@ -153,8 +159,14 @@ static int take_sound(struct log_read_op *op, const uint8_t *p, size_t size)
             op->damage_position = g->position + g->size;
             return g->size == 0 ? -KB_ECORRUPT : 0;
         }
-        if (g->size == 0)
+        if (g->size == 0) {
             g->first_offset = h.base_offset;
+            epoch = h.epoch;
+        } else if (g->run_bytes + last_size == g->size && h.base_offset == g->next_offset &&
+                   h.epoch == epoch) {
+            g->run_bytes = g->size;
+        }
+        last_size = h.size;
         g->size += h.size;
         g->has_empty |= h.record_count == 0;
         g->next_offset = h.last_offset + 1;
@@ -200,6 +212,12 @@ static int fetch_look(struct log_read_op *op, size_t size, size_t *ret_at, size_
     return op->range.size != 0 ? FETCH_ANSWER : FETCH_EMPTY;
 }
 
+static void fetch_inspect(struct kb_read *fetch, size_t size)
+{
+    struct log_read_op *op = OP_OF_FETCH(fetch);
+    op->verdict = fetch_look(op, size, &op->at, &op->larger);
+}
+
 static int start_job(struct log *log, struct log_read *r, struct log_read_op *op);
 
 static void fetch_done(struct kb_read *fetch, int64_t n)
@@ -208,24 +226,22 @@ static void fetch_done(struct kb_read *fetch, int64_t n)
     struct log *log = op->j.work.log;
     struct log_read *r = op_detach(op);
     log_work_remove(&op->j.work);
-    size_t at = 0;
-    size_t larger = 0;
     if (r == NULL)
         goto out;
     if (op->generation != log->generation || (n < 0 && op->layout != log->layout)) {
         read_again(log, r, op, 0);
         goto out;
     }
-    int verdict = n < 0 ? (int)n : fetch_look(op, (size_t)n, &at, &larger);
+    int verdict = n < 0 ? (int)n : op->verdict;
     doubt_if_damaged(log, op);
     if (verdict == FETCH_LARGER) {
-        read_again(log, r, op, larger);
+        read_again(log, r, op, op->larger);
     } else if (verdict == FETCH_BY_JOB) {
         (void)start_job(log, r, op);
         return;
     } else {
         if (verdict == FETCH_ANSWER)
-            verdict = answer(log, op, r, at);
+            verdict = answer(log, op, r, op->at);
         else if (verdict == FETCH_EMPTY &&
                  !log_proof_blocked(log, segment_of(log, op), op->want.offset, &op->range))
             verdict = -KB_ECORRUPT;
@@ -243,6 +259,7 @@ static int start_fetch(struct log *log, struct log_read *r, struct log_read_op *
     op->fetch.position = op->position;
     op->fetch.buffer = op->block->data;
     op->fetch.size = size_below(op->intact.end, op->position, op->block->capacity);
+    op->fetch.inspect = fetch_inspect;
     op->fetch.done = fetch_done;
     op->j.work.release = read_op_release;
     op->r = r;
@@ -253,34 +270,6 @@ static int start_fetch(struct log *log, struct log_read *r, struct log_read_op *
 }
 
 /* ---- by a job ---- */
-
-/* Binary search in an index file. Whatever is wrong with it: start at 0. */
-static uint64_t index_file_lookup(struct kb_fs *fs, const char *path, uint32_t relative_offset)
-{
-    struct kb_fd *fd = NULL;
-    if (kb_fs_open(fs, path, KB_FS_READ, &fd) < 0)
-        return 0;
-    int64_t size = kb_fs_size(fs, fd);
-    uint64_t low = 0; /* entries below low are <= the offset */
-    uint64_t high = size > 0 ? (uint64_t)size / LOG_INDEX_ENTRY_SIZE : 0;
-    uint64_t position = 0;
-    while (low < high) {
-        uint8_t e[LOG_INDEX_ENTRY_SIZE];
-        uint64_t middle = low + (high - low) / 2;
-        if (kb_fs_pread(fs, fd, e, sizeof(e), middle * sizeof(e)) != sizeof(e)) {
-            position = 0;
-            break;
-        }
-        if (kb_get_be32(e) <= relative_offset) {
-            position = kb_get_be32(e + 4);
-            low = middle + 1;
-        } else {
-            high = middle;
-        }
-    }
-    (void)kb_fs_close(fs, fd);
-    return position;
-}
 
 static int64_t heads_pread(struct heads *hs, uint64_t position, void *ret, size_t size)
 {
@@ -320,8 +309,8 @@ static int read_op_run(struct kb_job *job, struct kb_fs *fs)
     if (r == 0) {
         uint64_t position = op->position;
         if (op->index_path != NULL)
-            position = index_file_lookup(fs, op->index_path,
-                                         (uint32_t)(op->want.offset - op->segment_base));
+            position = log_index_file_lookup(fs, op->index_path,
+                                             (uint32_t)(op->want.offset - op->segment_base));
         if (position < op->intact.position)
             position = op->intact.position;
         r = read_op_look(op, hs, position);

@@ -166,6 +166,7 @@ static void swap_listed(struct log *log, const struct replace *w)
     if (count > 1)
         log_segments_splice(log, at + 1, count - 1);
     log->segments[at] = log_segment_new(log, &w->facts);
+    log->segments[at]->may_have_empty = true;
     log->layout++;
     log_hints_clear(log);
     /* Who reads a deleted value from memory, and goes on in files that have lost its tombstone,

@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "proto/kafka/batch.h"
+#include "replication/log/format/index_file.h"
 #include "replication/log/ranges_impl.h"
 
 enum { TIME_TRIES_MAX = 5 };
@@ -123,21 +124,21 @@ static bool is_batch_up_to(struct kb_fs *fs, struct kb_fd *fd, uint64_t position
 /* Where to look from for the timestamp: as the index says (a closed segment's own files), where the
  * batches say the same, else the start. A position, or negative. */
 static int64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_segment *g,
-                        uint64_t size, int64_t timestamp, int64_t from_offset)
+                        int64_t timestamp, int64_t from_offset)
 {
     struct log_index_time entry = g->entry;
     uint64_t position = g->position;
     uint64_t from_position = g->from_position;
     if (!g->active) {
-        struct log_index ix;
-        log_index_init(&ix, 0);
-        entry.timestamp = -1;
-        if (log_index_load(fs, g->dir, g->base_offset, size, &ix) == 0) {
-            entry = log_index_lookup_time(&ix, timestamp);
-            position = log_index_lookup(&ix, entry.relative_offset);
-            from_position = position_of(&ix, g, from_offset);
-        }
-        log_index_release(&ix);
+        char *times = log_segment_path(g->dir, g->base_offset, ".timeindex");
+        char *offsets = log_segment_path(g->dir, g->base_offset, ".index");
+        entry = log_index_file_lookup_time(fs, times, timestamp);
+        position = log_index_file_lookup(fs, offsets, entry.relative_offset);
+        if (from_offset > g->base_offset)
+            from_position = log_index_file_lookup(fs, offsets,
+                                                  (uint32_t)(from_offset - g->base_offset));
+        (void)kb_free(times);
+        (void)kb_free(offsets);
     }
     /* After one timestamp from the future, the time index always leads back to that batch. */
     if (from_position > position && is_batch_up_to(fs, fd, from_position, from_offset))
@@ -153,14 +154,7 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
 {
     struct kb_fd *fd = NULL;
     int r = kb_fs_open(fs, g->path, KB_FS_READ, &fd);
-    int64_t size = r == 0 ? kb_fs_size(fs, fd) : r;
-    if (size < 0) {
-        r = (int)size;
-        goto out;
-    }
-    int64_t position = indexed
-                           ? begin_at(fs, fd, g, (uint64_t)size, s->at_least, s->op->from_offset)
-                           : 0;
+    int64_t position = r == 0 && indexed ? begin_at(fs, fd, g, s->at_least, s->op->from_offset) : r;
     if (position < 0) {
         r = (int)position;
         goto out;
@@ -172,6 +166,7 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
                                 .stop_offset = INT64_MAX,
                                 .epoch = -1,
                                 .check_crc = true, /* a corrupt timestamp would skip records */
+                                .window_bytes = LOG_SCAN_LOOKUP_BYTES,
                                 .fn = search_step,
                                 .arg = s};
         log_scan_trust(&scan);

@@ -411,7 +411,10 @@ static void read_done(void *arg)
     struct kb_read *r = item->read;
     STAILQ_REMOVE(&e->background, item, sim_item, link);
     item_free(item);
-    r->done(r, read_file(locate(r->file), r->position, r->buffer, r->size));
+    int64_t result = read_file(locate(r->file), r->position, r->buffer, r->size);
+    if (result >= 0 && r->inspect != NULL)
+        r->inspect(r, (size_t)result);
+    r->done(r, result);
 }
 
 void sim_read(struct kb_env *env, struct kb_read *r)

@@ -193,6 +193,7 @@ static void read_local(struct node_read_op *op, int64_t offset, int64_t bound, b
         .min_one = op->min_one,
         .budget = &p->node->flow.reads,
         .parsed = op->parsed,
+        .may_skip = op->only_due, /* mirrors read without it */
         .as_files = as_files || !kb_flow_may_buffer(&p->node->flow, 0),
         .done = on_log_read,
         .user = op,

@@ -43,6 +43,8 @@ static void run_read(struct srv_workers *w, struct kb_read *r)
         if (fd >= 0)
             (void)close(fd);
     }
+    if (result >= 0 && r->inspect != NULL)
+        r->inspect(r, (size_t)result);
     struct srv_post post = {srv_complete_read, w->completions, r, result};
     srv_mailbox_post(w->completions->mailbox, &post, 1);
 }

@@ -22,7 +22,7 @@
 #define GATHER_SLICES 64
 #define SENDFILE_BYTES_MIN ((size_t)256 * 1024)
 #define SENDFILE_STEP ((size_t)512 * 1024)
-#define PROBE_STEP ((size_t)32 * 1024) /* one byte per so many is asked for before sendfile */
+#define PROBE_STEP ((size_t)128 * 1024) /* one byte per so many is asked for before sendfile */
 #define WINDOW_BYTES ((size_t)128 * 1024)
 #define WINDOW_SHORT_BYTES ((size_t)16 * 1024) /* while memory is short; one TLS record */
 

@@ -66,6 +66,7 @@ struct scan_window {
     size_t capacity;
     uint64_t start;
     size_t size;
+    size_t read_bytes; /* so far */
 };
 
 /* Moves the window to position, and keeps the bytes that would otherwise be read twice. */
@@ -93,7 +94,10 @@ static int64_t window_fill(struct kb_fs *fs, struct kb_fd *fd, struct scan_windo
     if (position < w->start || position > end || end - position < wanted) {
         window_slide(w, position, wanted);
         size_t needed = (size_t)(position - w->start) + wanted;
-        size_t least = w->scan->window_bytes != 0 ? w->scan->window_bytes : SCAN_WINDOW_BYTES;
+        /* A small window grows with the scan, so that a long one still needs few reads. */
+        size_t least = w->scan->window_bytes + w->read_bytes / 4;
+        if (w->scan->window_bytes == 0 || least > SCAN_WINDOW_BYTES)
+            least = SCAN_WINDOW_BYTES;
         size_t capacity = needed > least ? needed : least;
         if (capacity > w->capacity) {
             w->data = kb_realloc(w->data, capacity);
@@ -106,6 +110,7 @@ static int64_t window_fill(struct kb_fs *fs, struct kb_fd *fd, struct scan_windo
         if (got < 0)
             return got;
         w->size += (size_t)got;
+        w->read_bytes += (size_t)got;
         end = w->start + w->size;
     }
     uint64_t there = end - position;
@@ -412,6 +417,7 @@ int log_index_check_time(struct kb_fs *fs, struct kb_fd *fd, int64_t segment_bas
                             .limit = UINT64_MAX,
                             .stop_offset = INT64_MAX,
                             .epoch = -1,
+                            .window_bytes = LOG_SCAN_LOOKUP_BYTES,
                             .fn = check_time_step,
                             .arg = &c};
     log_scan_trust(&scan);

@@ -10,6 +10,8 @@
 #include "replication/log/format/index.h"
 #include "replication/log/format/producers.h"
 
+enum { LOG_SCAN_LOOKUP_BYTES = 8 << 10 }; /* the window of a scan that starts at an index entry */
+
 /* Reading a segment file batch by batch inside a job. */
 
 struct log_scan;
@@ -26,7 +28,7 @@ struct log_scan {
     int64_t next_offset;   /* the first batch's base is at least this (a compacted log has gaps) */
     int64_t stop_offset;   /* stop before the batch that holds it or lies behind; INT64_MAX: none */
     int32_t epoch;         /* epochs do not fall below it; -1: any */
-    uint32_t window_bytes; /* the least that it reads at once; 0: a size for long scans */
+    uint32_t window_bytes; /* the least that it reads at first; 0: a size for long scans */
     bool check_crc;
     bool fills_unreadable; /* a few unreadable sectors are bad bytes, and not -KB_EIO */
     /* What proves base offset and leader epoch, which no CRC covers. A batch that contradicts them,
