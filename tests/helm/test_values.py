@@ -161,6 +161,12 @@ def test_the_platform_may_choose_the_user():
     assert not {"runAsUser", "runAsGroup", "fsGroup"} & pod(render({"runAsUser": None}))["spec"]["securityContext"].keys()
 
 
+def test_a_rack_is_the_zone_or_else_the_host():
+    for zones, field in (False, "spec.nodeName"), (True, "metadata.labels['topology.kubernetes.io/zone']"):
+        [container] = pod(render({"racks": {"byHost": True, "enabled": zones}}, "--kube-version=1.35.0"))["spec"]["containers"]
+        assert [item["valueFrom"]["fieldRef"]["fieldPath"] for item in container["env"] if item["name"] == "KAFKA_BROKER_RACK"] == [field]
+
+
 def test_racks_need_no_further_value_from_1_35():
     assert "KAFKA_BROKER_RACK" in environment(render({"racks": {"enabled": True}}, "--kube-version=1.35.0"), "kvorum")
 

@@ -211,6 +211,29 @@ static const char *rack_of(const struct doctor *d, const struct doctor_node *n)
     return b != NULL && b->rack != NULL && *b->rack != '\0' ? b->rack : NULL;
 }
 
+/* A host whose brokers may get several replicas of one partition, or NULL. A cluster on a single
+ * host has no choice. */
+static const char *host_without_one_rack(const struct doctor *d)
+{
+    const char *found = NULL;
+    bool has_several = false;
+    for (const struct doctor_node *a = d->nodes; a < d->nodes + d->nodes_count; a++) {
+        for (const struct doctor_node *b = d->nodes; b < a; b++) {
+            const Kvorum__StatusBroker *both[] = {registration_of(d, a->node->id),
+                                                  registration_of(d, b->node->id)};
+            if (both[0] == NULL || both[1] == NULL || both[0]->controller_only ||
+                both[1]->controller_only)
+                continue;
+            const bool shares = strcmp(a->node->host, b->node->host) == 0;
+            has_several |= !shares;
+            if (shares &&
+                (rack_of(d, a) == NULL || !kw_str_is(kw_str_of(rack_of(d, b)), rack_of(d, a))))
+                found = a->node->host;
+        }
+    }
+    return has_several ? found : NULL;
+}
+
 static void check_zones(struct doctor *d)
 {
     json_auto_t *voters_in = json_object();
@@ -225,7 +248,13 @@ static void check_zones(struct doctor *d)
         (void)json_object_set_new_nocheck(voters_in, rack, json_integer(voters));
         crowded = 2 * (size_t)voters >= d->cluster.voters ? rack : crowded;
     }
-    if (without == d->nodes_count)
+    const char *shared = host_without_one_rack(d);
+    if (shared != NULL)
+        setup_finding_add(
+            d->findings, "zones", SETUP_WARNING,
+            "Set broker.rack on every node to its zone or its host, and run: kvorum rebalance",
+            "the brokers on %s may have several replicas of one partition", shared);
+    else if (without == d->nodes_count)
         setup_finding_add(d->findings, "zones", SETUP_UNKNOWN,
                           "If they are in several zones, set broker.rack on each.",
                           "the nodes do not name their zones");

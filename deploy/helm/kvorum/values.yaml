@@ -36,6 +36,8 @@ racks:
   enabled: false
   # Kubernetes 1.35 and later copy that label from the node. Set this if something does so in an older cluster.
   podsHaveZoneLabel: false
+  # Without zones, set broker.rack to the name of the pod's Kubernetes node, so that several brokers can share one.
+  byHost: false
 
 tls:
   # TLS for clients and the console, and mutual TLS between nodes. Fixed at installation.

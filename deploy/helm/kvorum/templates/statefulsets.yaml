@@ -115,6 +115,9 @@ spec:
             {{- if and $broker $v.racks.enabled }}
             - name: KAFKA_BROKER_RACK
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
+            {{- else if $v.racks.byHost }}
+            - name: KAFKA_BROKER_RACK
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
             {{- end }}
             {{- if $nodePort }}
             - {name: FIRST_NODE_PORT, value: "{{ int $v.external.firstNodePort }}"}
