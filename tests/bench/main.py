@@ -100,7 +100,7 @@ def play(scenario, players, args, context):
             samples[who.name].append(sample | ({"rss_mb": who.system.peak_rss_mb()} if who.system and who.system.cluster else {}))
             figures = "; ".join(f"{report.number(sample[row.metric])} {row.unit}" for row in scenario.rows
                                 if row.metric in sample)
-            print(f"{scenario.name:17}{who.name:12}{figures}", flush=True)
+            print(f"{scenario.name:22}{who.name:12}{figures}", flush=True)
 
     # The step after the last round lets each generator check and delete its topics.
     for turn, action in enumerate([start] + [step] * (max(args.sizes.rounds, args.sizes.sustained_rounds, args.sizes.kills) + 1)):

@@ -6,9 +6,11 @@ from functools import partial
 import cloud
 import delays
 import disturbances
+import everyday
 import fleet
 import groups
 import idle
+import large
 import lateness
 import mirrors
 import moves
@@ -16,6 +18,7 @@ import offsets
 import orders
 import production
 import quotas
+import reads
 import reconnect
 import regions
 import restarts
@@ -146,6 +149,23 @@ def catch_up_reads(kilobytes: int) -> Scenario:
                     partial(scaling.catch_up_reads, kilobytes=kilobytes), rows, ("kvorum",), production.THREADS | ONE_NODE)
 
 
+def reading(name: str, title: str, run: Callable, *rows: Row, group: str = "reads", **options: object) -> Scenario:
+    """These scenarios warm Kafka themselves."""
+    return Scenario(name, group, title, run, rows, **{"settings": READS, "warm": lambda *_: None} | options)
+
+
+def backlog(name: str, title: str, values: list[bytes], threads: bool = False) -> Scenario:
+    rows = [Row("cpu_us", "CPU µs/MB", True), Row("cold_us", "the same from disk", True), Row("read_per_byte", "bytes read per byte", True)]
+    shares = [Row("state_share", "share of the state thread", True), Row("cold_state_share", "the same from disk", True)]
+    options = {"kinds": ("kvorum",), "settings": READS | production.THREADS} if threads else {}
+    return reading(f"backlog-{name}", title, partial(reads.catch_up, values=values), *(shares + rows[:2] if threads else rows), **options)
+
+
+def sized(name: str, title: str, unit: str, run: Callable, **options: object) -> Scenario:
+    return reading(name, title, run, Row("cpu_us", f"CPU µs/{unit}", True), Row("small_us", "the same at a tenth of the size", True),
+                   group="everyday", **options)
+
+
 def reconnects(percent: int) -> Scenario:
     rows = [Row("seconds", "s until all write", True), Row("missing", "clients that never do", True), Row("disk_slow", "false reports of a slow disk", True)]
     return Scenario(f"reconnect-{percent}", "isolation", f"600 clients reconnect to a broker with {percent} % of a core",
@@ -171,6 +191,8 @@ PRODUCTION_ROWS = [Row("cpu_s", "CPU s/GB", True), Row("mb_s", "compressed MB/s"
                    Row("state_aes", "the same, times AES-128-GCM", True), Row("other_share", "busiest other thread's share", True),
                    Row("busiest_aes", "busiest thread, times AES-128-GCM", True),
                    Row("ceiling_mb_s", "MB/s that would fill the busiest thread")]
+READS = ONE_NODE | {"log.cleaner.backoff.ms": 100, "transaction.state.log.replication.factor": 1, "transaction.state.log.min.isr": 1,
+                    "offsets.topic.num.partitions": 3, "transaction.state.log.num.partitions": 3, "group.initial.rebalance.delay.ms": 0}
 PROMPT = {"log.retention.check.interval.ms": 50, "log.cleaner.backoff.ms": 50, "log.segment.delete.delay.ms": 0}
 
 SCENARIOS = [
@@ -320,11 +342,32 @@ SCENARIOS = [
              settings=cloud.SETTINGS, warm=lambda *_: None),
     Scenario("volume-slow", "volumes", "One volume drops to 1 MB/s", sustained.slow_volume,
              [Row("share", "share of the calm rate after 5 s"), rate(), STALL], ("kvorum",), cloud.SETTINGS),
+    reading("fetch-idle", "A fetch without a session, 1,200 partitions", reads.idle_partitions, Row("times", "times the CPU with 12", True),
+            Row("cpu_us", "CPU µs/record", True), Row("narrow_us", "the same with 12", True)),
+    backlog("small", "Catch-up read, one 200 B record per batch", reads.SMALL),
+    backlog("16k", "Catch-up read, 16 KB batches", reads.BATCHED),
+    reading("by-time", "ListOffsets by time", reads.by_time, Row("cpu_us", "CPU µs/partition", True), Row("kilobytes", "KB read", True)),
+    reading("delay-unread", "A busy delayed topic without a consumer", reads.unread_delay, Row("per_byte", "bytes read per due byte", True), kinds=("kvorum",)),
+    reading("jsonl", "consume -o jsonl", reads.json_lines, Row("times", "times as fast as kcat -J"), Row("cpu_us", "CPU µs/record", True), kinds=("kvorum",)),
+    sized("streams", "Kafka Streams counts 50,000 lines", "line", everyday.streams),
+    *(sized(name, f"{name} writes and reads 10,000 records", "record", partial(everyday.at_two_sizes, work=partial(everyday.library, name), units=10_000))
+      for name in ("kafkajs", "sarama")),
+    sized("members", "200 members join with the consumer protocol", "member", partial(everyday.at_two_sizes, work=everyday.members, units=200)),
+    sized("compact-zstd", "Compaction of 100 MB in zstd batches", "MB", partial(everyday.at_two_sizes, work=everyday.compaction, units=100)),
+    sized("new-replica", "A new replica copies 300 MB", "MB", partial(everyday.at_two_sizes, work=everyday.new_replica, units=300), settings={}),
+    backlog("small-threads", "Catch-up read with threads, small batches", reads.SMALL, True),
+    backlog("16k-threads", "Catch-up read with threads, 16 KB batches", reads.BATCHED, True),
+    reading("saturated", "Small writes that queue for the state thread", large.saturated, Row("state_us", "its CPU µs/request", True),
+            Row("calm_us", "the same at 2,000 a second", True), group="hosts", kinds=("kvorum",), settings=READS | production.THREADS),
+    Scenario("per-host", "hosts", "Several brokers on each of three hosts", large.run,
+             [Row(f"{load}_{figure}{count}", f"{load}: {unit}" if not count else f"times that with {count[1:]} brokers", True)
+              for load in large.LOADS for figure, unit in (("us", "CPU µs/record"), ("written", "bytes written per byte")) for count in ("", "_2", "_4")],
+             ("kvorum",), None),
 ]
 GROUPS = {"volumes": "Cloud volumes", "table": "Throughput and latency", "long": "Long rounds", "production": "Production shape",
           "isolation": "Isolation", "storage": "Reads of local logs", "tiering": "Tiered storage", "rest": "Other workloads",
           "steady": "Steady, keyed load", "lateness": "From send to handler during a failover",
-          "restarts": "Planned restarts"}
+          "restarts": "Planned restarts", "reads": "The cost of reads", "everyday": "Everyday work at two sizes", "hosts": "Large machines"}
 # The table of the manual: scenario and metric.
 MANUAL = [("volume-1", "disk_rate"), ("volume-12", "disk_rate"), ("volume-12", "rate"), ("volume-12", "amplification"), ("volume-12", "cpu_us"),
           ("volume-100", "disk_rate"), ("volume-100", "rate"),
