@@ -54,6 +54,8 @@ if get_option('line_counts')
 endif
 # Under sanitizers, optimising pays only for the libraries in which the tests spend their time.
 often_run = get_option('line_counts') ? ['optimization=1'] : []
+# Code that waits for brokers or for an operator gains nothing from -O2, which takes half as long again to compile.
+rarely_run = get_option('optimization') == '2' ? ['optimization=1'] : []
 if get_option('mutants')
   add_project_arguments('-DKB_MUTANTS', language: 'c')
 endif

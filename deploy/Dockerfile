@@ -24,7 +24,7 @@ COPY broker broker
 COPY deploy/monitoring/rules.yml deploy/monitoring/
 # For "kvorum --version": --build-arg KVORUM_COMMIT=$(git rev-parse --short=8 HEAD)
 ARG KVORUM_COMMIT
-RUN meson setup /build -Dtests=false -Dprotobuf=enabled -Doptimization=2 -Ddebug=false && \
+RUN meson setup /build -Dtests=false -Dprotobuf=enabled -Doptimization=2 -Ddebug=false -Db_pch=true && \
     ninja -C /build
 COPY deploy/image image
 RUN image/assemble /build/broker/kvorum /image

@@ -205,6 +205,6 @@ cli_lib = static_library('cli', cli_templates, files(
   ),
   c_args: '-DKVORUM_VERSION="' + meson.project_version() + '"',
   include_directories: root_inc, dependencies: [admin_dep, log_dep, yaml_dep],
-  implicit_include_directories: false, c_pch: '../admin/client/client.h')
+  implicit_include_directories: false, c_pch: '../admin/client/client.h', override_options: rarely_run)
 cli_dep = declare_dependency(link_with: cli_lib, include_directories: root_inc,
   dependencies: [admin_dep, log_dep, yaml_dep])

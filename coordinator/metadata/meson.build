@@ -22,5 +22,6 @@ meta_lib = static_library('meta',
     'mirror/mirror_alter.c', 'mirror/mirror_apply.c', 'mirror/mirror_groups.c', 'mirror/mirror_halts.c', 'mirror/mirror_records.c',
     'mirror/mirror_reverse.c', 'mirror/mirror_topics.c', 'mirror/mirror_update.c', 'mirror/tiering.c', 'registry/schema_ids.c',
     'tier/tier.c', 'tier/tier_admin.c', 'tier/tier_configs.c'),
-  implicit_include_directories: false, dependencies: meta_core_dep, c_pch: '../metadata/controller.h')
+  implicit_include_directories: false, dependencies: meta_core_dep, c_pch: '../metadata/controller.h',
+  override_options: rarely_run)
 meta_dep = declare_dependency(link_with: meta_lib, dependencies: meta_core_dep)

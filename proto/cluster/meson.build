@@ -11,7 +11,7 @@ foreach name : ['backup', 'backup_index', 'backup_record',
 endforeach
 # Generated code is kept apart: it is not ours to keep free of warnings.
 kc_proto_lib = static_library('kc_proto', kc_proto_sources,
-  c_args: ['-w'], include_directories: root_inc, dependencies: [protobuf_c_dep],
+  c_args: ['-w'], override_options: rarely_run, include_directories: root_inc, dependencies: [protobuf_c_dep],
   implicit_include_directories: false)
 kc_header_files = []
 foreach target : kc_proto_sources
