@@ -2,7 +2,15 @@
 #   docker build -f deploy/Dockerfile -t kvorum .                          the binary and its libraries
 #   docker build -f deploy/Dockerfile -t kvorum:compat --target compat .   plus a shell and Kafka's tools
 FROM debian:bookworm-slim AS build
-RUN apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
+# Optional mirrors of Debian, PyPI and conda-forge. tests/conda has the toolchain's versions and checksums.
+ARG DEBIAN_MIRROR
+ARG DEBIAN_SECURITY_MIRROR
+ARG PIP_INDEX_URL
+ARG CONDA_CHANNEL_ALIAS
+RUN find /etc/apt -path '*/sources.list*' -type f -exec sed -i -E \
+        -e "s,http://deb.debian.org/debian( |$),${DEBIAN_MIRROR:-http://deb.debian.org/debian}\\1," \
+        -e "s,http://deb.debian.org/debian-security,${DEBIAN_SECURITY_MIRROR:-&}," {} + && \
+    apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
         ca-certificates binutils libc6-dev meson ninja-build pkg-config python3-venv libevent-dev \
         protobuf-compiler protobuf-c-compiler libprotobuf-c-dev libssl-dev libzstd-dev liblz4-dev \
         zlib1g-dev libsnappy-dev libjansson-dev libsmartcols-dev libpcre2-dev libre2-dev uthash-dev \

@@ -30,7 +30,7 @@ x-broker: &broker
 services:
   kvorum-1:
     <<: *broker
-    build: {context: .., dockerfile: deploy/Dockerfile}
+    build: {context: .., dockerfile: deploy/Dockerfile, args: [DEBIAN_MIRROR, DEBIAN_SECURITY_MIRROR, PIP_INDEX_URL, CONDA_CHANNEL_ALIAS]}
     hostname: kvorum-1
     ports: ["${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_1:-19092}:19092", "127.0.0.1:${KVORUM_HTTP_PORT_1:-19081}:8080"]
     volumes: ["kvorum-1:/var/lib/kvorum", "${KVORUM_SECRETS}/node-1:/secrets/node:ro,z", *shared]

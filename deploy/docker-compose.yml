@@ -34,7 +34,10 @@ services:
   kvorum-1:
     <<: *broker
     # Only this broker builds the shared image: Compose v2 would run three builds of one tag at once.
-    build: &build {context: .., dockerfile: deploy/Dockerfile}
+    build: &build
+      context: ..
+      dockerfile: deploy/Dockerfile
+      args: [DEBIAN_MIRROR, DEBIAN_SECURITY_MIRROR, PIP_INDEX_URL, CONDA_CHANNEL_ALIAS] # from your environment, if set
     hostname: kvorum-1
     ports:
       - "${KVORUM_BIND:-127.0.0.1}:${KVORUM_PORT_1:-19092}:19092"

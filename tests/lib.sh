@@ -66,13 +66,22 @@ add_tool() {
     hash -r
 }
 
+# install_pinned TOOL: put exactly the packages that tests/conda/toolchain.txt lists for it into $TOOLS/TOOL.
+install_pinned() {
+    local packages platform
+    platform=linux-$(uname -m | sed s/x86_//)
+    mapfile -t packages < <(sed -n "s/^$1 $platform //p" "$root/tests/conda/toolchain.txt")
+    [ ${#packages[@]} -gt 0 ] || { echo "tests/conda/toolchain.txt has no $1 for $platform. Install it yourself." >&2; return 1; }
+    "$CONDA_INSTALL" "$TOOLS/$1" "${packages[@]}"
+}
+
 # GCC 16, with the system's headers and libraries. Debian does not have it yet.
 need_gcc() {
-    local cpu platform prefix
+    local prefix
     ! is_at_least 16 gcc -dumpfullversion || return 0
-    cpu=$(uname -m) platform=linux-${cpu/x86_64/64} prefix=$TOOLS/gcc/bin/$cpu-conda-linux-gnu
+    prefix=$TOOLS/gcc/bin/$(uname -m)-conda-linux-gnu
     echo "installing: GCC 16" >&2
-    "$CONDA_INSTALL" "$TOOLS/gcc" "gxx_impl_$platform=16" || return
+    install_pinned gcc || return
     forget_conda_libraries "$TOOLS/gcc"
     add_tool gcc-ar "$prefix-gcc-ar"
     # The system's libstdc++ is older than the compiler's, and so may be that of a machine that gets the binary.
@@ -91,14 +100,14 @@ forget_conda_libraries() {
 need_python3() {
     ! is_at_least "$PYTHON_VERSION" python3 --version || return 0
     echo "installing: Python $PYTHON_VERSION" >&2
-    "$CONDA_INSTALL" "$TOOLS/python" "python=$PYTHON_VERSION" || return
+    install_pinned python || return
     # The package brings its own list of CAs, which lacks those of a company's proxy or mirror.
     [ ! -f "$SYSTEM_CAS" ] || ln -sf "$SYSTEM_CAS" "$TOOLS/python/ssl/cert.pem"
     add_tool python3 "$TOOLS/python/bin/python3"
 }
 
 need_java() {
-    local program maven=3.10.3
+    local program archive maven=3.10.3 sha256=b1700e1b386c37af31b844749c33b478b7074646af6bd7f399eede47538176a1
     if ! is_at_least 25 javac --version; then
         "$CONDA_INSTALL" "$TOOLS/java" openjdk=25 || return
         # Maven must trust the system's CAs, like Python above.
@@ -109,8 +118,10 @@ need_java() {
     ! is_at_least 3.10 mvn --version || return 0
     need_packages ca-certificates curl
     mkdir -p "$TOOLS"
-    curl -fsS "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$maven/apache-maven-$maven-bin.tar.gz" |
-        locked "$TOOLS" tar -xz --skip-old-files -C "$TOOLS" || return
+    archive=$TOOLS/maven.$$.tar.gz
+    curl -fsS -o "$archive" "https://repo.maven.apache.org/maven2/org/apache/maven/apache-maven/$maven/apache-maven-$maven-bin.tar.gz" &&
+        sha256sum --check --quiet <<<"$sha256  $archive" && locked "$TOOLS" tar -xzf "$archive" --skip-old-files -C "$TOOLS" || return
+    rm "$archive"
     add_tool mvn "$TOOLS/apache-maven-$maven/bin/mvn"
 }
 

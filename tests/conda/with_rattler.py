@@ -7,11 +7,14 @@ import sys
 import rattler
 
 
-async def create(prefix: str, specs: list[str]) -> None:
+def conda_forge() -> rattler.Channel:
     mirror = os.environ.get("CONDA_CHANNEL_ALIAS")
     config = rattler.ChannelConfig(f"{mirror.rstrip('/')}/") if mirror else rattler.ChannelConfig()
-    channel = rattler.Channel("conda-forge", config)
-    records = await rattler.solve([channel], specs, virtual_packages=rattler.VirtualPackage.detect())
+    return rattler.Channel("conda-forge", config)
+
+
+async def create(prefix: str, specs: list[str]) -> None:
+    records = await rattler.solve([conda_forge()], specs, virtual_packages=rattler.VirtualPackage.detect())
     await rattler.install(records, prefix, show_progress=False)
 
 
