@@ -65,8 +65,8 @@ def test_the_readme(tmp_path):
     *before, (status, shown) = steps("README.md")
     assert shows_the_failover(shown)
     with project("deploy/docker-compose.yml") as compose, terminal(compose, tmp_path) as run:
-        for command, _ in before:
-            run(command)
+        outputs = [(run(command).strip(), shown.strip()) for command, shown in before]
+        assert [pair for pair in outputs if pair[1]] == [("1000", "1000")]
         wait_until("the README's status", lambda: run(status), pause=1, accept=shows_the_failover)
 
 
