@@ -2,7 +2,7 @@
 """Whether tests/evidence.md and tests/classic-bugs.md tell the truth: every test, transcript, chaos row, fault of the simulator,
 checker and mutant that they name exists, and what exists and has to be named is named.
 
-usage: evidence.py [--write] [SOURCE]   (--write: make the columns that come from the sources anew)"""
+usage: evidence.py [SOURCE]"""
 import pathlib
 import re
 import sys
@@ -108,21 +108,18 @@ def fault_problems(src, rows):
     return found + [f"evidence.md: fault {f} of the simulator stands in no row" for f in sorted(src.faults - faults)]
 
 
-def promise_cells(src, promise):
-    """The columns made from the sources."""
-    mutants = [m for m in src.mutants.values() if promise in m["promises"]]
-    return [f"`{promise}`" if promise in src.checks else "none",
-            " ".join(f"`{m['name']}`" + ("" if m["killer"] == "sim" else f" ({m['killer'].replace(' ', ', ')})") for m in mutants)]
+def checker_cell(src, promise):
+    return f"`{promise}`" if promise in src.checks else "none"
 
 
 def promise_problems(src, rows):
     found = [] if [r[0] for r in rows] == src.promises else ["evidence.md: the promises are not those of mutants_list.py"]
     for row in rows:
         where = f"evidence.md, {row[0]}"
-        if row[2:4] != promise_cells(src, row[0]):
-            found.append(f"{where}: checker and mutants are not those of the sources: run tests/evidence.py --write")
-        found += check_names(src, where, row[4:5])
-        found += [] if NAME.findall(row[4]) or row[2] != "none" else [f"{where}: neither checker nor test"]
+        if row[2] != checker_cell(src, row[0]):
+            found.append(f"{where}: the simulator's checker is {checker_cell(src, row[0])}")
+        found += check_names(src, where, row[3:4])
+        found += [] if NAME.findall(row[3]) or row[2] != "none" else [f"{where}: neither checker nor test"]
     return found
 
 
@@ -133,7 +130,7 @@ def story_problems(src, rows):
 def problems(src, bugs, evidence):
     found = bug_problems(src, bugs)
     by_header = {header[0]: (header, rows) for header, rows in tables(evidence)}
-    for name, check, width in (("row", fault_problems, 6), ("invariant", promise_problems, 5), ("situation", story_problems, 3)):
+    for name, check, width in (("row", fault_problems, 6), ("invariant", promise_problems, 4), ("situation", story_problems, 3)):
         header, rows = by_header.get(name, ([], []))
         bad = [r for r in rows if len(r) != width]
         found += [f"evidence.md, {r[0]}: {len(r)} cells instead of {width}" for r in bad]
@@ -148,30 +145,15 @@ def check_refusals(src, bugs, evidence):
         (bugs.replace("`chaos 52`", "`chaos 55`"), evidence), (bugs.replace("`elect-unclean`", "`elect-cleanly`"), evidence),
         (re.sub(r"^\| NATS.*\n", "", bugs, flags=re.M), evidence), (bugs, evidence.replace("`disk_death`", "`disk_deaf`")),
         (bugs, evidence.replace("`disk_death`", "")), (bugs, evidence.replace("`cluster kill-all`", "`cluster kill-some`")),
-        (bugs, re.sub(r"^\| 31 .*\n", "", evidence, flags=re.M)), (bugs, evidence.replace("`raft-vote-twice`", "")),
+        (bugs, re.sub(r"^\| 31 .*\n", "", evidence, flags=re.M)), (bugs, evidence.replace("| `R2` |", "| none |")),
         (bugs, evidence.replace("`chaos 7`", "")), (bugs, evidence.replace("node/volumes", "node/values")),
     ]
     return [f"evidence.py does not notice spoiling {n}" for n, s in enumerate(spoiled) if not problems(src, *s)]
 
 
-def written(src, text):
-    """evidence.md with the columns from the sources."""
-    def line(match):
-        cells = [c.strip() for c in match.group(0).strip().strip("|").split("|")]
-        if len(cells) == 5 and cells[0] in src.promises:
-            cells[2:4] = promise_cells(src, cells[0])
-            return "| " + " | ".join(cells) + " |"
-        return match.group(0)
-    return re.sub(r"^\|.*\|$", line, text, flags=re.M)
-
-
 def main():
-    arguments = [a for a in sys.argv[1:] if a != "--write"]
-    src = Sources(arguments[0] if arguments else pathlib.Path(__file__).resolve().parent.parent)
+    src = Sources(sys.argv[1] if len(sys.argv) > 1 else pathlib.Path(__file__).resolve().parent.parent)
     bugs, evidence = src.read("classic-bugs.md"), src.read("evidence.md")
-    if "--write" in sys.argv[1:]:
-        evidence = written(src, evidence)
-        (src.tests / "evidence.md").write_text(evidence, encoding="utf-8")
     found = problems(src, bugs, evidence) or check_refusals(src, bugs, evidence)
     for p in found:
         print(p)
