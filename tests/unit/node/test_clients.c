@@ -387,12 +387,12 @@ START_TEST(held_metadata__costs_no_more_each_time)
                                                             MANY + 1);
     int error = -1;
     scenario_start(&s, 40);
-    ck_assert_int_eq(scenario_create(&s, "late.topic"), KW_NONE);
     sim_cluster_node(s.cluster, 0)->config.auto_create_topics = true;
+    scenario_isolate(&s, 0, true); /* the outcome of the creation stays unknown */
     kw_metadata_request_init(&rq);
     for (int i = 0; i <= MANY; i++) {
         kw_metadata_request_topic_init(&topics[i]);
-        topics[i].name = i < MANY ? KW_STR("orders") : KW_STR("late_topic"); /* cannot be made */
+        topics[i].name = i < MANY ? KW_STR("orders") : KW_STR("late_topic");
     }
     rq.topics = topics;
     rq.topics_count = MANY + 1;
