@@ -68,11 +68,11 @@ add_tool() {
 
 # install_pinned TOOL: put exactly the packages that tests/conda/toolchain.txt lists for it into $TOOLS/TOOL.
 install_pinned() {
-    local packages platform
+    local pinned platform
     platform=linux-$(uname -m | sed s/x86_//)
-    mapfile -t packages < <(sed -n "s/^$1 $platform //p" "$root/tests/conda/toolchain.txt")
-    [ ${#packages[@]} -gt 0 ] || { echo "tests/conda/toolchain.txt has no $1 for $platform. Install it yourself." >&2; return 1; }
-    "$CONDA_INSTALL" "$TOOLS/$1" "${packages[@]}"
+    mapfile -t pinned < <(sed -n "s/^$1 $platform //p" "$root/tests/conda/toolchain.txt")
+    [ ${#pinned[@]} -gt 0 ] || { echo "tests/conda/toolchain.txt has no $1 for $platform. Install it yourself." >&2; return 1; }
+    "$CONDA_INSTALL" "$TOOLS/$1" "${pinned[@]}"
 }
 
 # GCC 16, with the system's headers and libraries. Debian does not have it yet.

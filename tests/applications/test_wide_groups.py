@@ -36,7 +36,7 @@ def test_members_come_and_go(bench):
         for group, (program, _) in groups.items():
             program.ask(member, "consumer", "default", group, "wide")
         settle(count)
-    del groups[next(group for group in groups if "sarama" in group)]  # its program cannot close a member
+    del groups[next(group for group in groups if "sarama" in group)]  # sarama's program cannot close a member
     for program, _ in groups.values():
         program.ask("a", "close")
     settle(1)

@@ -96,7 +96,7 @@ def new_replica(who: Contestant, megabytes: int) -> float:
 
 
 def members(who: Contestant, count: int) -> float:
-    """They join with the consumer protocol, until each owns five partitions."""
+    """The members join with the consumer protocol, until each owns five partitions."""
     with Topic(who, 5 * count) as topic:
         light.fill(topic, 0)
         with light.Client(topic, mode="settle", group=f"group{next(numbers)}", clients=count) as client:

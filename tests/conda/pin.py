@@ -5,7 +5,6 @@ import os
 from pathlib import Path
 
 import rattler
-
 from with_rattler import conda_forge
 
 PYTHON = (Path(__file__).parents[2] / ".python-version").read_text().strip()

@@ -10,7 +10,7 @@ from test_scaling_cost import create
 
 
 def reads_of(broker):
-    """Its bytes and calls so far, also those of sendfile."""
+    """The bytes and calls of the broker so far, also those of sendfile."""
     words = Path(f"/proc/{broker.process.pid}/io").read_text().split()
     return int(words[1]), int(words[5])
 
@@ -39,7 +39,7 @@ def test_a_catch_up_and_lookups_by_time(node, note):
     stamped = [wire.batch([bytes(1000)], timestamp=first_ms + i) for i in range(1300)]
     write_all(connection, "t", [(0, stamped[i // 10]) for i in range(13000)])
     create(connection, "other", 1)
-    write_all(connection, "other", [(0, large)] * 24)  # they push the others out of the broker's cache
+    write_all(connection, "other", [(0, large)] * 24)  # these batches push the others out of the broker's cache
 
     def fetch(offset):
         before = reads_of(broker)

@@ -41,7 +41,7 @@ WORLD = (r"\b(time|gettimeofday|clock_gettime|clock|localtime\w*|gmtime\w*|socke
          r"RAND_\w+)\s*\(")
 # Other rooms see the world only through env.h, so they have no use for its headers.
 TAME_HEADERS = re.compile(r"(std(arg|bool|ckdint|def|int|io|lib)|strings?|inttypes|limits|errno|endian|ctype|math|sys/queue)\.h$|"
-                          r"(algorithm|charconv|cmath|map|memory|set|string|vector)$|"
+                          r"(algorithm|charconv|cmath|functional|map|memory|set|string|vector)$|"
                           r"(absl/log|google/protobuf|pcre2|protobuf-c|jansson|openssl|uthash|zstd|lz4|zlib|snappy)")
 HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"},
                "proto/base/log.c": {"stdatomic.h"},
