@@ -29,7 +29,6 @@ struct cli_erasure {
     struct cli_consumer *consumer;
     uint64_t began_ms;
     uint64_t deadline_ms;
-    uint64_t counted; /* the records when the deadline was set */
     uint64_t records; /* records read so far */
     size_t found;     /* keys with a value */
     struct cli_progress progress;
@@ -108,6 +107,8 @@ static bool on_record(void *arg, const struct cli_consumed *c)
     struct cli_erasure *e = arg;
     struct key *k = c->record->key.data != NULL ? find(e, c->record->key) : NULL;
     e->records++;
+    if (e->options.args->limits_silence)
+        e->deadline_ms = cli_now_ms() + e->options.search_ms;
     if (k == NULL)
         return true;
     add_partition(k, c->partition);
@@ -164,9 +165,6 @@ static bool read_on(struct cli_erasure *e)
     bool is_sole = e->partitions_count == 1;
     if (cli_consumer_at_end(e->consumer) || (is_sole && e->found == HASH_COUNT(e->keys)))
         return false;
-    if (e->options.args->limits_silence && e->records > e->counted)
-        e->deadline_ms = cli_now_ms() + e->options.search_ms;
-    e->counted = e->records;
     if (cli_now_ms() >= e->deadline_ms) {
         if (e->obstacle == NULL)
             e->obstacle = why_late(e);
