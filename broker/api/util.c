@@ -12,7 +12,7 @@ enum {
     CREATION_FORGET_MS = 100,
     REFUSAL_LOG_MS = 10000,
     REFUSALS_MAX = 100000,
-    REFUSALS_FORGET_MS = 10000, /* after the last one; librdkafka asks again every second */
+    REFUSALS_FORGET_MS = 10000, /* librdkafka asks again every second */
     PROOF_WAIT_MS = 50,         /* a leader's sign of life */
     CREATE_WAIT_MS = 1000,      /* a topic made on demand is waited for this long */
     CREATE_AGAIN_MS = 50,       /* its creation may have been refused: ask again */
@@ -113,8 +113,8 @@ struct creation {
 struct api_creations {
     struct creation items[CREATIONS_MAX];
     struct kb_log_rate refusal_rate;
-    /* A set of the checksums of names that the controller has refused. A collision costs a client
-     * one retry. */
+    /* Maps the checksum of each name that the controller has refused to the time until which that
+     * counts. A collision costs a client one retry. */
     struct kb_map refused;
     uint64_t refused_until_ms;
 };
@@ -159,15 +159,15 @@ static void on_refused(struct node *n, const char *topic, struct kw_str why)
     struct api_creations *all = api_state(n)->creations;
     if (node_now(n) >= all->refused_until_ms || all->refused.count >= REFUSALS_MAX)
         kb_map_release(&all->refused);
-    (void)kb_map_put(&all->refused, kb_crc32c(0, topic, strlen(topic)), all);
     all->refused_until_ms = node_now(n) + REFUSALS_FORGET_MS;
+    (void)kb_map_put(&all->refused, kb_crc32c(0, topic, strlen(topic)),
+                     (void *)(uintptr_t)all->refused_until_ms);
 }
 
 static bool was_refused(struct node *n, const char *topic)
 {
     const struct api_creations *all = api_state(n)->creations;
-    return node_now(n) < all->refused_until_ms &&
-           kb_map_get(&all->refused, kb_crc32c(0, topic, strlen(topic))) != NULL;
+    return node_now(n) < (uintptr_t)kb_map_get(&all->refused, kb_crc32c(0, topic, strlen(topic)));
 }
 
 void api_create_topic(struct node *n, const struct node_topic_spec *spec)

@@ -51,6 +51,7 @@ def test_a_throttled_mirror_does_not_know_its_lag(page, source):
         time.sleep(2)  # until then the copy may count as backlog, whose debt to the throttle does not delay it later
         source.produce("burst", [{"value": "x" * 900000}])  # the next fetch is due in three minutes
         wait_for(lambda: mirror(c)["size_bytes"] > 900000, "the large batch")
+        time.sleep(1.5)  # the fetch that was already under way has returned
         source.produce("burst", [{"value": "late"}] * 3000)
         behind = wait_for(lambda: (m := mirror(c))["lag_ms"] > 5000 and m, "a pause of the throttle")
         assert (behind["state"], behind["lag_records"], behind["progress_percent"]) == ("copying", None, None)
@@ -58,6 +59,17 @@ def test_a_throttled_mirror_does_not_know_its_lag(page, source):
         assert 'kvorum_mirror_unknown_lag_partitions{mirror="old"} 1' in c.get("/metrics").text
         page.goto(f"{c.url()}/#/mirrors")
         expect(cells(page, "All mirrors")).to_contain_text(["Copying", "–", "Unknown"])
+
+
+def test_a_backlog_keeps_its_estimates_between_slow_fetches(source):
+    source.admin("topic", "create", "history", "-p", "1")
+    for _ in range(4):
+        source.produce("history", [{"value": "x" * 900000}])
+    with ServedCluster(1).running() as c:
+        c.admin("mirror", "create", "old", "--source", source.bootstrap(), "--topics", "history", "--throttle", "5K", "--yes")
+        old = wait_for(lambda: (m := mirror(c))["min_lag_records"] and m["size_bytes"] and m["lag_records"] is None and m["progress_unit"] == "bytes" and m,
+                       "a pause of the throttle")
+        assert 20 <= old["progress_percent"] <= 75 and old["lag_bytes"] >= 900000
 
 
 def lose_the_quorum(c):

@@ -73,3 +73,18 @@ def test_a_delayed_topic_without_a_consumer(node, note):
     note(f"{per_byte:.2f}")
     assert per_byte < 2
     assert wait_until("the records", lambda: connection.fetch("t", 9, 49)[2])
+
+
+def test_a_consumer_that_pauses_counts_no_waiting_record_as_lag(node):
+    _, connection = node
+    assert connection.create_topic("paused", 1, 1, {"kvorum.delivery.delay.ms": "1000"})[0] == wire.NONE
+    wait_until("its log", lambda: not connection.end_offset("paused", 0)[0])
+    batch, position, lags = wire.batch([b"x"]), 0, []
+    for _ in range(20):
+        for _ in range(10):
+            write_all(connection, "paused", [(0, batch)])
+            time.sleep(0.01)
+        _, end, records = connection.fetch("paused", 0, position)
+        position += len(records) // len(batch)
+        lags.append(end - position)
+    assert position > 0 and lags[1:] == [0] * 19

@@ -47,9 +47,10 @@ void cli_copy_add(struct cli_copy_progress *sum, const Kvorum__MirrorPartitionSt
     sum->partitions++;
     sum->halted += p->halt_reason != NULL;
     sum->retrying += is_retrying;
-    sum->stale += !p->sealed &&
-                  (p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
-                   (!p->has_lag_records && p->has_recorded_lag_records) || has_old_end(p));
+    const bool is_stopped = p->halt_reason != NULL || p->activity >= CLI_FETCH_RETRYING ||
+                            (!p->has_lag_records && p->has_recorded_lag_records);
+    sum->stale += !p->sealed && (is_stopped || has_old_end(p));
+    sum->slow += !p->sealed && !is_stopped && has_old_end(p) && p->lag_records > 0;
     sum->size_bytes += p->size_bytes;
     sum->unmeasured += !p->led;
     add_lag_bytes(sum, p);
@@ -151,7 +152,7 @@ int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_
 {
     uint64_t rate = m->backlog_bytes_per_s > m->bytes_per_s / 100 ? m->backlog_bytes_per_s
                                                                   : m->bytes_per_s;
-    if (p->unsized + p->stale > 0 || rate == 0)
+    if (p->unsized > 0 || cli_copy_percent(p) < 0 || rate == 0)
         return -1;
     return (int64_t)MIN((double)p->lag_bytes * 1000 / (double)rate, (double)(INT64_MAX / 2));
 }
@@ -160,7 +161,9 @@ int64_t cli_copy_percent(const struct cli_copy_progress *p)
 {
     double done = p->unsized == 0 ? (double)p->size_bytes : (double)p->offsets;
     double total = done + (double)(p->unsized == 0 ? p->lag_bytes : p->lag_records);
-    if (p->stale > 0)
+    /* A backlog fills its link, so that each fetch takes long. Its estimates are still of use,
+     * until they would say that the copy is about done. */
+    if (p->stale > p->slow || (p->stale > 0 && done >= 0.99 * total))
         return -1;
     if (p->lag_records == 0 && p->unknown == 0)
         return 100;
@@ -236,7 +239,7 @@ json_t *cli_copy_lag_json(json_t *object, const struct cli_copy_progress *p)
     (void)json_object_set_new(object, "size_known", json_boolean(p->unmeasured == 0));
     (void)json_object_set_new(
         object, "lag_bytes",
-        cli_number_json(p->unknown + p->stale + p->unsized == 0, p->lag_bytes));
+        cli_number_json(p->unknown + p->unsized == 0 && cli_copy_percent(p) >= 0, p->lag_bytes));
     (void)json_object_set_new(object, "lag_ms",
                               p->unknown == 0 ? json_integer(p->lag_ms) : json_null());
     return object;
@@ -258,9 +261,9 @@ json_t *cli_mirror_summary_json(const Kvorum__MirrorStatus *m)
         pattern_json(s->topics), "group_pattern", pattern_json(s->groups), "copies_acls", s->acls,
         "throttle_bytes", (json_int_t)s->throttle_bytes, "created_ms", (json_int_t)m->created_ms,
         "mirrored_topics", (json_int_t)cli_mirror_read_only_topics(m), "halted_partitions",
-        (json_int_t)p.halted, "progress_percent",
-        cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes", (json_int_t)p.size_bytes,
-        "copied_bytes", (json_int_t)m->copied_bytes, "error", cli_text_json(cli_mirror_error(m)));
+        (json_int_t)p.halted, "progress_percent", cli_known_json(cli_copy_percent(&p)),
+        "size_bytes", (json_int_t)p.size_bytes, "copied_bytes", (json_int_t)m->copied_bytes,
+        "error", cli_text_json(cli_mirror_error(m)));
     (void)json_object_update_new(
         o, json_pack("{s:o, s:o, s:s, s:o, s:o}", "excluded_topic_pattern",
                      pattern_json(s->exclude_topics), "excluded_group_pattern",

@@ -21,7 +21,7 @@ static void add_pace(const Kvorum__MirrorStatus *m, const struct cli_copy_progre
 {
     char time[32];
     int64_t left_ms = cli_mirror_time_left_ms(m, p);
-    if (p->lag_records == 0 || p->stale > 0)
+    if (p->lag_records == 0 || cli_copy_percent(p) < 0)
         return;
     if (p->unsized == 0)
         kb_buf_printf(ret, ", %s left", CLI_BYTES_TEXT((uint64_t)p->lag_bytes));
@@ -47,7 +47,7 @@ void cli_words_mirror(const Kvorum__MirrorStatus *m, struct kb_buf *ret)
     if (topics == 0)
         return;
     kb_buf_append_str(ret, "  ");
-    if (p.stale == 0) {
+    if (cli_copy_percent(&p) >= 0) {
         cli_progress_bar(cli_copy_percent(&p), ret);
         kb_buf_append_str(ret, " of ");
     }

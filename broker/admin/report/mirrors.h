@@ -39,6 +39,7 @@ struct cli_copy_progress {
     size_t unreported;
     size_t unknown;      /* of those, the ones for which no leader has recorded a lag either */
     size_t stale;        /* the source may have got anything since their lag was measured */
+    size_t slow;         /* of those, the ones with a backlog that only wait for their next fetch */
     int64_t lag_records; /* a lower bound with unknown or stale ones */
     int64_t lag_ms;      /* the largest */
     int64_t offsets;     /* the number of offsets that the copy holds */
@@ -62,7 +63,7 @@ uint32_t cli_mirror_late_topics(const Kvorum__MirrorStatus *m);
 /* The time until the lag is copied at the present rate; -1 if it is unknown. */
 int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_copy_progress *p);
 /* The percentage of the bytes that have been copied, or of the offsets if a partition's size is
- * unknown. 100 only without any lag; -1 if the lag is stale. */
+ * unknown. 100 only without any lag; -1 if the lag is too old for an estimate. */
 int64_t cli_copy_percent(const struct cli_copy_progress *p);
 /* "starting", "copying", "caught_up", "retrying", "halted", "paused", "promoting", "sealing",
  * "promoted" or "failed_over"; "writable" for a mirror with topics in both of the last two,

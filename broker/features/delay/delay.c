@@ -14,8 +14,9 @@ enum {
     SAMPLES = 64, /* in one delay */
     PAUSE_MS = 20,
     SLOW_PAUSE_MS = 1000, /* after a search that failed or needed the bucket */
-    UNREAD_PAUSE_MS =
-        1000,          /* while no consumer asks, only reports and retention need the due end */
+    /* While no consumer asks, only reports and retention need the due end. */
+    UNREAD_PAUSE_MS = 1000,
+    READER_MS = 10000, /* a consumer that works on its records still counts for this long */
     OVERDUE_MS = 1000, /* a search that is this late leaves the due end unknown */
 };
 
@@ -36,6 +37,7 @@ struct node_delay {
     uint64_t search_ms;        /* the next search does not begin earlier */
     uint64_t unread_search_ms; /* the same while no consumer asks */
     bool postponed;            /* until then, although a search is due */
+    uint64_t read_until_ms;
     struct kb_timer *timer;
     uint64_t timer_ms; /* UINT64_MAX unless it is armed */
     size_t samples_count;
@@ -155,6 +157,8 @@ static int64_t plan_search(const struct node_gate *gate, struct node_list_offset
 static void search(struct node_delay *d)
 {
     d->searching = true;
+    if (node_gate_has_readers(d->partition))
+        d->read_until_ms = node_now(d->node) + READER_MS;
     d->gate.asked = false;
     d->unread_search_ms = node_now(d->node) + UNREAD_PAUSE_MS;
     d->search_end = plan_search(&d->gate, &d->search);
@@ -172,7 +176,8 @@ static void on_timer(void *arg)
         memmove(d->samples, d->samples + 1, --d->samples_count * sizeof(d->samples[0]));
     }
     const bool is_due = needs_search(d) && d->search_ms <= now_ms;
-    d->postponed = is_due && now_ms < d->unread_search_ms && !node_gate_has_readers(d->partition);
+    d->postponed = is_due && now_ms < d->unread_search_ms && now_ms >= d->read_until_ms &&
+                   !node_gate_has_readers(d->partition);
     if (d->postponed)
         d->gate.known_ms = 0; /* so the next reader does not stop at the old due end */
     else if (is_due)

@@ -67,10 +67,10 @@ static void measure(const Kvorum__MirrorStatus *m, int32_t node_id, double ret[V
     for (size_t i = 0; i < m->n_topics; i++) {
         const Kvorum__MirrorTopicStatus *t = m->topics[i];
         for (size_t k = 0; t->state < CLI_COPY_SEALING && k < t->n_partitions; k++) {
-            size_t before = p.unknown + p.stale;
+            size_t before = p.unknown + p.stale - p.slow;
             if (t->partitions[k]->leader == node_id)
                 cli_copy_add(&p, t->partitions[k]);
-            unknown += p.unknown + p.stale > before;
+            unknown += p.unknown + p.stale - p.slow > before;
         }
     }
     ret[LAG_RECORDS] = (double)p.lag_records;

@@ -52,7 +52,7 @@ json_t *cli_mirror_topic_json(const Kvorum__MirrorStatus *m, const Kvorum__Mirro
         (void)json_array_append_new(partitions, partition_json(m, t, t->partitions[i]));
     json_t *o = json_pack("{s:o, s:s, s:o, s:I, s:I}", "name", cli_text_json(t->name), "state",
                           cli_copy_state(m, t, &p), "progress_percent",
-                          cli_number_json(p.stale == 0, cli_copy_percent(&p)), "size_bytes",
+                          cli_known_json(cli_copy_percent(&p)), "size_bytes",
                           (json_int_t)p.size_bytes, "halted_partitions", (json_int_t)p.halted);
     (void)json_object_set_new(o, "not_copied_records", cli_known_json(cli_topic_not_copied(t)));
     (void)json_object_set_new(cli_copy_lag_json(o, &p), "partitions", partitions);
