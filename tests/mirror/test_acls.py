@@ -7,7 +7,7 @@ from brokers import free_ports
 from data import commit, committed, fill
 from load import wait_until
 from mirrors import Mirror, admin_of
-from pairs import StandbySteps, page
+from pairs import StandbySteps, page, reverse
 from programs import kvorum
 
 AUTHORIZER = {"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
@@ -58,6 +58,19 @@ def test_all_acls_are_copied_for_a_whole_cluster_or_on_request(mirror, source, t
     grant(source)
     assert ("User:ops Alter cluster" in mirror.create(*flags)) == ("--topics" in flags)
     wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
+
+
+def test_verify_names_a_revocation_that_an_old_primary_keeps(mirror, source, target):
+    grant(source)
+    mirror.create("--acls")
+    wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
+    reverse(mirror, source)
+    verify = "mirror", "verify", mirror.name
+    wait_until("an equal copy", lambda: admin_of(source).run(*verify, code=None).returncode == 0)
+    admin_of(target)("acl", "rm", "User:etl", "--yes")
+    assert "allow User:etl Read topic:*: the source has removed" in admin_of(source).run(*verify, code=1, timeout="4s").stdout
+    admin_of(source)("acl", "rm", "User:etl", "--yes")
+    admin_of(source)(*verify)
 
 
 def test_promote_names_a_copied_fence(mirror, source, target):

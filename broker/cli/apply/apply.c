@@ -148,8 +148,8 @@ static void print_outcome(const struct apply_run *run, const char *status, const
 static void print_match(const struct apply_run *run, const char *status, const char *match)
 {
     const struct apply_plan *p = &run->plan;
-    size_t unchecked = run->client->args->check || run->client->args->dry_run ? 0
-                                                                              : count_unchecked(p);
+    const bool only_compares = run->client->args->check || run->client->args->dry_run;
+    const size_t unchecked = count_unchecked(p);
     KB_SCOPED_BUF text = {0};
     if (p->unlisted.count > 0)
         kb_buf_printf(&text, " The cluster keeps %zu unlisted ACL%s, which --prune would remove.",
@@ -157,14 +157,20 @@ static void print_match(const struct apply_run *run, const char *status, const c
     if (p->unowned > 0)
         kb_buf_printf(&text,
                       " The cluster has %zu ACL%s that the files neither list nor own. For --prune "
-                      "to remove such ACLs, list their resources under \"owns\".",
+                      "to remove such ACLs, list their resources under \"owns\", unless other "
+                      "files manage them.",
                       p->unowned, CLI_PLURAL(p->unowned));
     if (p->present.hides_acls)
         kb_buf_printf(&text, " The cluster's ACLs were not compared, because that needs Describe "
                              "on the cluster.");
+    if (unchecked > 0 && only_compares)
+        kb_buf_printf(&text, " %zu password%s not compared.", unchecked,
+                      unchecked == 1 ? " was" : "s were");
     if (text.size == 0)
         kb_buf_printf(&text, " %s", match);
-    if (unchecked > 0)
+    else if (p->drift > 0)
+        kb_buf_append_str(&text, " The planned changes were made.");
+    if (unchecked > 0 && !only_compares)
         kb_buf_printf(&text,
                       " %zu password%s rewritten unchecked, because this cluster cannot "
                       "compare passwords.",

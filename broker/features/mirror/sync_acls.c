@@ -5,6 +5,7 @@
 
 #include "broker/features/mirror/sync_private.h"
 #include "coordinator/metadata/access/acl.h"
+#include "coordinator/metadata/extension.h"
 
 enum { UPDATE_BYTES = NODE_UPDATE_BYTES_MAX / 2, ENTRY_BYTES = 100 };
 
@@ -159,6 +160,20 @@ static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
     }
 }
 
+/* A former primary has made its ACLs itself, so their revocation on the new primary is not copied
+ * (rule 14.11). Call this before the source's ACLs are narrowed. */
+static void report_former_acls(struct plan *plan)
+{
+    static const struct kw_acl any = {KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY, KW_ACL_ANY};
+    const struct meta_image *image = plan->task->node->image;
+    struct meta_acl_scan scan = meta_acl_scan(image, &any);
+    for (const struct kw_acl *acl = meta_acl_next(&scan); acl != NULL; acl = meta_acl_next(&scan)) {
+        if (!contains(&plan->source, acl) && meta_extensions_acl_owner(image, acl) == 0 &&
+            follows(plan, acl) && sync_acl_covers_copy(image, plan->mirror, acl, NULL))
+            report_change(plan, acl, true);
+    }
+}
+
 /* False: leaving out an invalid entry would give more access than the source does. */
 static bool collect(struct plan *plan, const struct kw_describe_acls_response *r)
 {
@@ -220,7 +235,11 @@ static void compare(struct plan *plan, const struct kw_describe_acls_response *r
         add_problem(plan,
                     kb_arena_printf(&plan->task->scratch, "the source's ACLs cannot be read: %s",
                                     kw_error_name((enum kw_error)r->error_code)));
-    if (r->error_code != KW_NONE || !collect(plan, r) || !narrow(plan))
+    if (r->error_code != KW_NONE || !collect(plan, r))
+        return;
+    if (plan->report != NULL && !plan->report->switched && plan->mirror->reverses_ms != 0)
+        report_former_acls(plan);
+    if (!narrow(plan))
         return;
     /* If they take several polls, this order gives nobody an access in between that neither the
      * old ACLs nor the new ones give. */

@@ -217,7 +217,7 @@ uint64_t cli_user_count_connections(const struct cli_client_nodes *nodes, const 
             const Kvorum__ClientUsage *u = r->clients[k];
             const struct kw_str id = kw_str_of_view(kc_view(&u->client_id));
             if (u->connections == 0 || !kw_str_is(kw_str_of(u->user), user) ||
-                (is_own && kw_str_is(id, "kvorum")))
+                (is_own && (kw_str_is(id, "kvorum") || kw_str_is(id, "kvorum-cli"))))
                 continue;
             count += u->connections;
             char *name = kb_asprintf("client \"%.*s\" at %.*s", CLI_STR(id),
