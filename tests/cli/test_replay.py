@@ -62,6 +62,17 @@ def test_replay_keeps_every_byte(new_cluster):
     assert len({r[0] for r in fresh if r[3] == b"text"}) == 1
 
 
+def test_replay_needs_only_the_partitions_of_its_records(new_cluster):
+    cluster = new_cluster(3)
+    admin = Admin(cluster.binary, cluster.brokers)
+    admin("topic", "create", "t", "-p", "3", "-r", "1")
+    admin("produce", "t:0", "--value", "x")
+    line = admin("consume", "t:0", "-e", "-o", "jsonl").strip()
+    cluster.broker(admin.json("topic", "describe", "t")["topics"][0]["partitions"][2]["leader"]).kill()
+    admin.run("produce", "t", "--input", "jsonl", lines=[line], timeout="3s")
+    assert admin("consume", "t:0", "-e").split() == ["x", "x"]
+
+
 def test_replay_of_records_with_a_schema(new_shell, registry):
     sh = new_shell(1, registry)
     sh.out("kvorum topic create dead copy -p 1")

@@ -96,9 +96,7 @@ def test_tombstones_go_exactly_where_their_keys_are(new_shell):
     sh.expect("kvorum produce t:5 --key id1 --tombstone")
     sh.expect("kvorum produce t --key typo --tombstone", err="no partition of t holds a value for this key")
     new = [r for r in sh.records("t") if r not in records]
-    for topic in "t", "mistyped":  # the first now has a tombstone, and the second is created with one partition
-        code, _, err = sh.run(f"kvorum produce {topic} --key typo --tombstone")
-        assert code == 0 and "holds a value for this key" in err, err
+    sh.expect("kvorum produce t --key typo --tombstone", err="holds a value for this key")  # the key now has a tombstone
     assert sorted(r["key"] for r in new) == ["id1", "typo"] and ("id1", 5) in places(new, None)
     sh.expect("kvorum produce t --input jsonl", err="without a search", stdin=b'{"key": "id1", "value": null}')
     for words in ("--input keys", "--all-partitions", "--tombstone --all-partitions", "--tombstone --input keys --key k", "--partitioner md5",
@@ -134,6 +132,7 @@ def test_a_topic_that_is_not_compacted_gets_no_tombstone(new_shell):
     sh.out("kvorum produce t --key k --value v")
     for words in "t --key k", "t --key k --dry-run", "t --key k --all-partitions", "t:0 --key k", "t --input keys", "t --input jsonl":
         sh.expect(f"kvorum produce {words} --tombstone", code=1, err="is not compacted")
+    sh.expect("kvorum produce misspelled --key k --tombstone", code=3, err="does not exist")
     sh.out("kvorum produce t --input jsonl", b'{"key": "k", "value": null}')
     assert [r["value"] for r in sh.records("t")] == ["v", None]
 

@@ -51,7 +51,7 @@ def test_a_throttled_mirror_does_not_know_its_lag(page, source):
         time.sleep(2)  # until then the copy may count as backlog, whose debt to the throttle does not delay it later
         source.produce("burst", [{"value": "x" * 900000}])  # the next fetch is due in three minutes
         wait_for(lambda: mirror(c)["size_bytes"] > 900000, "the large batch")
-        time.sleep(1.5)  # the fetch that was already under way has returned
+        wait_for(lambda: mirror(c)["lag_ms"] > 2000, "the end of the fetches that were under way")
         source.produce("burst", [{"value": "late"}] * 3000)
         behind = wait_for(lambda: (m := mirror(c))["lag_ms"] > 5000 and m, "a pause of the throttle")
         assert (behind["state"], behind["lag_records"], behind["progress_percent"]) == ("copying", None, None)

@@ -40,10 +40,11 @@ static void add(void *arg, int16_t error, struct kw_str message, struct kw_str n
     }
     if (r->node_id != CLI_ANY_NODE)
         (void)snprintf(node, sizeof(node), " to node %d", r->node_id);
-    cli_gap_add(r->api_key, r->result < 0 ? r->result : error, "%s%s%s%.*s: %s",
+    cli_gap_add(r->api_key, r->result < 0 ? r->result : error, "%s%s%s%.*s: %s%s%s",
                 own != NULL ? own->request->short_name : kw_api_find(r->api_key)->name, node,
                 name.size > 0 ? " for " : "", CLI_STR(name),
-                r->result < 0 ? cli_result_text(r->result) : kw_error_name(error));
+                r->result < 0 ? cli_result_text(r->result) : kw_error_name(error),
+                r->result < 0 ? "" : ". ", r->result < 0 ? "" : kw_error_message(error));
 }
 
 void cli_failures_record(struct cli_request *r)

@@ -12,7 +12,6 @@ struct gap {
     int16_t api_key;
     int result;
     bool retried;
-    size_t count;
     char text[512]; /* of the first one */
 };
 
@@ -38,7 +37,6 @@ void cli_gap_add(int16_t api_key, int result, const char *format, ...)
         (void)vsnprintf(g->text, sizeof(g->text), format, list);
         va_end(list);
     }
-    g->count++;
 }
 
 /* Drops the gaps since the mark that match. A result of 0 and an API key of -1 match all. */
@@ -83,17 +81,15 @@ bool cli_gaps_close_retried(int16_t api_key)
 
 int cli_gaps_verdict(const struct cli_args *args, int code)
 {
-    size_t count = 0;
-    for (size_t i = 0; i < gaps_count; i++)
-        count += gaps[i].count;
+    const size_t count = gaps_count;
     gaps_count = 0;
     if (code != CLI_OK || count == 0)
         return code;
     const int result = gaps[0].result;
     const bool is_late = result == -ETIMEDOUT || result == KW_REQUEST_TIMED_OUT;
     (void)fflush(args->out);
-    cli_error("the result is incomplete after %zu failure%s. %s%s", count, CLI_PLURAL(count),
-              gaps[0].text, is_late ? cli_timeout_advice(args) : "");
+    cli_error("the result is incomplete. %s%s", gaps[0].text,
+              is_late ? cli_timeout_advice(args) : "");
     if (result > 0 && strstr(kw_error_name((int16_t)result), "_AUTHORIZATION_") != NULL)
         return CLI_UNAUTHORIZED;
     return is_late ? CLI_TIMEOUT : CLI_FAILED;

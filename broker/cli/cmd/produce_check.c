@@ -54,7 +54,10 @@ int cli_check_erasable(const struct cli_args *args)
     if (r == CLI_OK && !cli_wire_reached(client.wire))
         r = cli_unreachable_fail(client.wire);
     cli_client_release(&client);
-    (void)cli_gaps_expect(mark, KW_UNKNOWN_TOPIC_OR_PARTITION); /* a new topic holds no records */
+    if (cli_gaps_expect(mark, KW_UNKNOWN_TOPIC_OR_PARTITION)) {
+        cli_error("topic %s does not exist, so nothing was erased", topic);
+        return CLI_NOT_FOUND;
+    }
     if (cli_gaps_expect(mark, KW_TOPIC_AUTHORIZATION_FAILED))
         cli_error("warning: you may not read the configs of %s. If it is not compacted, the "
                   "tombstone erases nothing",

@@ -45,9 +45,9 @@ static int32_t dead_letter_origin(const struct cli_record_reader *r, const char 
     return origin;
 }
 
-/* Failures are left for the producer to report. */
 static void load_ends(struct cli_origins *o, const struct cli_args *args)
 {
+    CLI_GAPS_EXCUSED; /* the producer reports the partitions that it needs and cannot reach */
     struct kw_str name = kw_str_of(args->operands[0]);
     const struct kw_metadata_response_topic *topic = NULL;
     struct cli_client client;
