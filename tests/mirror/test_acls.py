@@ -60,10 +60,11 @@ def test_all_acls_are_copied_for_a_whole_cluster_or_on_request(mirror, source, t
     wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
 
 
-def test_verify_names_a_revocation_that_an_old_primary_keeps(mirror, source, target):
+@pytest.mark.parametrize("flags", [[], ["--topics", "orders"]], ids=["whole", "narrowed"])
+def test_verify_names_a_revocation_that_an_old_primary_keeps(mirror, source, target, flags):
     grant(source)
-    mirror.create("--acls")
-    wait_until("the ACLs are copied", lambda: acls(target) == acls(source))
+    mirror.create("--acls", *flags)
+    wait_until("the ACLs are copied", lambda: any("etl Read topic" in acl for acl in acls(target)))
     reverse(mirror, source)
     verify = "mirror", "verify", mirror.name
     wait_until("an equal copy", lambda: admin_of(source).run(*verify, code=None).returncode == 0)

@@ -152,6 +152,8 @@ int64_t cli_mirror_time_left_ms(const Kvorum__MirrorStatus *m, const struct cli_
 {
     uint64_t rate = m->backlog_bytes_per_s > m->bytes_per_s / 100 ? m->backlog_bytes_per_s
                                                                   : m->bytes_per_s;
+    if (m->settings->throttle_bytes > 0) /* one large batch can exceed it for a while */
+        rate = MIN(rate, m->settings->throttle_bytes);
     if (p->unsized > 0 || cli_copy_percent(p) < 0 || rate == 0)
         return -1;
     return (int64_t)MIN((double)p->lag_bytes * 1000 / (double)rate, (double)(INT64_MAX / 2));

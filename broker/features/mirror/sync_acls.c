@@ -160,6 +160,21 @@ static void plan_removals(struct plan *plan, enum kw_acl_permission permission)
     }
 }
 
+/* Whether the list has what a mirror leaves of this entry when it narrows it to single topics. */
+static bool has_narrowed(const struct sync_acls *list, const struct kw_acl *wide)
+{
+    if (wide->pattern == KW_ACL_LITERAL && !kw_str_is(wide->name, "*"))
+        return false;
+    for (size_t i = 0; i < list->count; i++) {
+        struct kw_acl same = *wide;
+        same.pattern = KW_ACL_LITERAL;
+        same.name = list->items[i].name;
+        if (sync_acl_order(&same, &list->items[i]) == 0)
+            return true;
+    }
+    return false;
+}
+
 /* A former primary has made its ACLs itself, so their revocation on the new primary is not copied
  * (rule 14.11). Call this before the source's ACLs are narrowed. */
 static void report_former_acls(struct plan *plan)
@@ -169,7 +184,8 @@ static void report_former_acls(struct plan *plan)
     struct meta_acl_scan scan = meta_acl_scan(image, &any);
     for (const struct kw_acl *acl = meta_acl_next(&scan); acl != NULL; acl = meta_acl_next(&scan)) {
         if (!contains(&plan->source, acl) && meta_extensions_acl_owner(image, acl) == 0 &&
-            follows(plan, acl) && sync_acl_covers_copy(image, plan->mirror, acl, NULL))
+            follows(plan, acl) && sync_acl_covers_copy(image, plan->mirror, acl, NULL) &&
+            !has_narrowed(&plan->source, acl))
             report_change(plan, acl, true);
     }
 }

@@ -125,7 +125,8 @@ static void print_text(const struct verification *v, enum outcome outcome)
                 "The copy has the source's ends and group offsets%s. No records were compared.",
                 json_array_size(v->left_out) > 0 ? ", apart from what was not compared" : "");
     else if (outcome == INCOMPLETE && lacks_access(v))
-        cli_say(args, "The copy is incomplete: applications would not have the source's rights.");
+        cli_say(args,
+                "The copy is incomplete: applications would have other rights than on the source.");
     else if (outcome == INCOMPLETE)
         cli_say(args, "The copy is incomplete. To verify only the other topics, use --topics.");
     else if (outcome == EQUAL)
