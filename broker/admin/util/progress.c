@@ -4,6 +4,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include "broker/admin/util/gaps.h"
 #include "broker/admin/util/util.h"
 #include "proto/base/scoped.h"
 
@@ -55,9 +56,11 @@ int cli_progress_await(struct cli_progress *p, struct cli_wait w)
     int given_up = CLI_OK;
     while (given_up == CLI_OK) {
         line.size = 0;
+        const uint64_t mark = cli_gaps_mark();
         r = w.look(w.arg, &line);
         if (r != CLI_WAITING)
             break;
+        (void)cli_gaps_excuse(mark); /* only the last look counts */
         if (!w.quiet)
             cli_progress_draw(p, &line);
         if (cli_now_ms() >= w.deadline_ms)
