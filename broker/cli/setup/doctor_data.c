@@ -1,6 +1,5 @@
 /* kvorum doctor: whether topics keep their records, and whether they are backed up. */
 #include "broker/admin/report/bucket.h"
-#include "broker/cli/cmd/configs.h"
 #include "broker/cli/setup/doctor_private.h"
 #include "proto/base/scoped.h"
 
@@ -52,7 +51,7 @@ struct topics {
 static void judge_topic(const struct kw_describe_configs_response_result *t, struct topics *all)
 {
     struct kw_str flush = doctor_config(t, "flush.messages");
-    if (t->error_code != KW_NONE || flush.data == NULL) {
+    if (flush.data == NULL) {
         all->unknown++;
         return;
     }
@@ -68,28 +67,14 @@ static void judge_topic(const struct kw_describe_configs_response_result *t, str
 static void judge_configs(struct doctor *d, const struct kw_metadata_response_topic *topics,
                           int32_t count, struct topics *all)
 {
-    const struct kw_str keys[] = {kw_str_of("min.insync.replicas"), kw_str_of("flush.messages"),
-                                  kw_str_of("unclean.leader.election.enable"),
-                                  kw_str_of("retention.bytes"), kw_str_of("cleanup.policy")};
-    struct kw_describe_configs_request_resource resources[TOPICS_PER_REQUEST];
-    struct kw_describe_configs_request request = {.resources = resources, .resources_count = count};
-    struct cli_request r = {
-        .api_key = KW_API_DESCRIBE_CONFIGS, .request = &request, .node_id = CLI_ANY_NODE};
+    struct cli_topic_config list[TOPICS_PER_REQUEST] = {};
     KB_SCOPED_ARENA arena = kb_arena_empty(CLI_ARENA_BYTES);
     for (int32_t i = 0; i < count; i++)
-        resources[i] = (struct kw_describe_configs_request_resource){
-            .resource_type = CLI_CONFIG_TOPIC,
-            .resource_name = topics[i].name,
-            .configuration_keys = (struct kw_str *)keys,
-            .configuration_keys_count = sizeof(keys) / sizeof(keys[0])};
+        list[i].topic = topics[i].name;
     cli_client_renew(d->client);
-    const struct kw_describe_configs_response *got = cli_client_ask(d->client, &arena, &r) == 0
-                                                         ? r.response
-                                                         : NULL;
-    if (got == NULL || got->results_count != count)
-        all->unknown += (size_t)count;
-    for (int32_t i = 0; got != NULL && got->results_count == count && i < count; i++)
-        judge_topic(&got->results[i], all);
+    cli_configs_fetch(d->client, &arena, list, (size_t)count, NULL);
+    for (int32_t i = 0; i < count; i++)
+        judge_topic(list[i].all, all);
 }
 
 static void judge_replication(const struct kw_metadata_response_topic *t, struct topics *all)
