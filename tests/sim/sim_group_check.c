@@ -150,12 +150,14 @@ static void check_cut_off(struct sim_group_check *c, const struct sim_group_aske
 }
 
 /* Says the answer anything about the group? A heartbeat is answered without an error while the
- * group is loaded, so that its members stay (as Apache Kafka). */
+ * group is loaded, so that its members stay, and SyncGroup is told to join again (both as Apache
+ * Kafka). */
 static bool is_verdict(enum sim_group_request request, int16_t error)
 {
     return error != KW_COORDINATOR_LOAD_IN_PROGRESS && error != KW_NOT_COORDINATOR &&
            error != KW_COORDINATOR_NOT_AVAILABLE &&
-           (request != SIM_GROUP_HEARTBEAT || error != KW_NONE);
+           (request != SIM_GROUP_HEARTBEAT || error != KW_NONE) &&
+           (request != SIM_GROUP_SYNC || error != KW_REBALANCE_IN_PROGRESS);
 }
 
 bool sim_group_check_heard(const struct sim_group_check *c, const struct sim_group_asker *a,
