@@ -140,6 +140,7 @@ const pb::DescriptorPool &Meta::pool()
     source.text = kb_view_str("syntax = 'proto3'; import 'confluent/meta.proto';");
     if (importer == nullptr)
         importer.reset(static_cast<Schema *>(sch_protobuf.parse(&walk, &source)));
+    kb_buf_release(&walk.path);
     return importer->pool;
 }
 
