@@ -340,7 +340,8 @@ int sch_number_compare(const json_t *a, const json_t *b)
         return x.sign - y.sign;
     if (x.exponent != y.exponent)
         return x.exponent < y.exponent ? -x.sign : x.sign;
-    return x.sign * strcmp(x.digits, y.digits);
+    const int order = strcmp(x.digits, y.digits);
+    return x.sign * order;
 }
 
 const char *sch_text(const json_t *value)

@@ -159,8 +159,11 @@ bool Meta::encode(const pb::Message &options, const pb::UninterpretedOption &opt
         text = unknown_option(option);
         text = ":" + text.substr(text.find(" = ") + strlen(" ="));
     }
-    for (int i = option.name_size() - 1; i > 0; i--)
-        text = option.name(i).name_part() + (i + 1 < option.name_size() ? "{" + text + "}" : text);
+    for (int i = option.name_size() - 1; i > 0; i--) {
+        if (i + 1 < option.name_size())
+            text.insert(0, "{").append("}");
+        text.insert(0, option.name(i).name_part());
+    }
     pb::DynamicMessageFactory factory;
     std::unique_ptr<pb::Message> value(factory.GetPrototype(meta->message_type())->New());
     pb::TextFormat::Parser parser;
@@ -218,7 +221,7 @@ struct Printer {
     void begin(const string &head);
     void end();
     Texts custom_options(const pb::Message &from, const pb::DescriptorPool &pool);
-    Texts options(const pb::Message &from);
+    Texts options(const pb::Message &written);
     void option_lines(const pb::Message &from);
     template <class Type> void reserved(const Type *type, int end_offset, int max);
     template <class Scope> void enums_and_extensions(const Scope *scope);
