@@ -236,7 +236,8 @@ void kw_put_records(struct kw_writer *w, bool flexible, bool nullable, struct kw
     if (!put_length(w, flexible, false, chain->size))
         return;
     w->size += chain->size;
-    if (w->chain == NULL)
+    /* A flush ends a slice, and a wide fetch has thousands of partitions without records. */
+    if (w->chain == NULL || chain->size == 0)
         return;
     flush(w);
     kb_chain_add_chain(w->chain, chain);
