@@ -273,10 +273,9 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
         bound = corrupt->from;
     /* The cache has each small batch in a block of its own, so a long range of them is sent much
      * faster from the file. */
-    const bool uses_cache = !r->as_files && !r->doubted;
     const bool is_long = r->may_skip && !r->parsed && r->max_bytes >= READ_SENDFILE_MIN &&
                          log_cache_batches_from(log, r->offset) >= READ_CACHED_BATCHES_MAX;
-    if (uses_cache && !is_long && log_cache_read(log, r, bound))
+    if (!r->as_files && !r->doubted && !is_long && log_cache_read(log, r, bound))
         return LOG_READ_OK;
     size_t segment = log_segment_find(log, r->offset);
     /* A truncation inside a corrupt range may have left later batches in a closed segment. */
@@ -295,8 +294,6 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
         if (e == LOG_READ_OK || e == -KB_ELIMIT)
             return e;
     }
-    if (uses_cache && is_long && log_cache_read(log, r, bound))
-        return LOG_READ_OK;
     struct cold_read c = {segment, known, position, intact, tries, block_bytes};
     return log_read_cold(log, r, &w, &c);
 }
