@@ -58,6 +58,8 @@ struct time_search {
     struct log_time_offset found;
     int64_t *corrupt_offset; /* the op's */
     int error;
+    /* The time index's entry that let the scan skip batches, until its own batch confirms it. */
+    int64_t entry_offset, entry_timestamp;
 };
 
 /* No later record could be a better answer. */
@@ -96,6 +98,11 @@ enum { SEARCH_STOP = 1 };
 static int search_step(void *arg, const struct log_head *h, const uint8_t *bytes, uint64_t position)
 {
     struct time_search *s = arg;
+    if (s->entry_offset >= 0) {
+        if (h->last_offset != s->entry_offset || h->max_timestamp != s->entry_timestamp)
+            return h->last_offset < s->entry_offset ? 0 : SEARCH_STOP;
+        s->entry_offset = -1;
+    }
     if (h->base_offset >= s->op->bound)
         return SEARCH_STOP;
     if (h->max_timestamp < s->at_least || h->last_offset < s->op->start_offset ||
@@ -121,18 +128,18 @@ static bool is_batch_up_to(struct kb_fs *fs, struct kb_fd *fd, uint64_t position
            log_head_parse(bytes, sizeof(bytes), &h) && h.base_offset <= offset;
 }
 
-/* Where to look from for the timestamp: as the index says (a closed segment's own files), where the
- * batches say the same, else the start. A position, or negative. */
-static int64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_segment *g,
-                        int64_t timestamp, int64_t from_offset)
+/* The position where the search begins, as the indexes say (a closed segment's own files). */
+static uint64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_segment *g,
+                         struct time_search *s)
 {
+    const int64_t from_offset = s->op->from_offset;
     struct log_index_time entry = g->entry;
     uint64_t position = g->position;
     uint64_t from_position = g->from_position;
     if (!g->active) {
         char *times = log_segment_path(g->dir, g->base_offset, ".timeindex");
         char *offsets = log_segment_path(g->dir, g->base_offset, ".index");
-        entry = log_index_file_lookup_time(fs, times, timestamp);
+        entry = log_index_file_lookup_time(fs, times, s->at_least);
         position = log_index_file_lookup(fs, offsets, entry.relative_offset);
         if (from_offset > g->base_offset)
             from_position = log_index_file_lookup(fs, offsets,
@@ -142,11 +149,12 @@ static int64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_se
     }
     /* After one timestamp from the future, the time index always leads back to that batch. */
     if (from_position > position && is_batch_up_to(fs, fd, from_position, from_offset))
-        return (int64_t)from_position;
-    if (entry.timestamp < 0)
+        return from_position;
+    if (entry.timestamp < 0 || position == 0)
         return 0;
-    int r = log_index_check_time(fs, fd, g->base_offset, position, &entry);
-    return r <= 0 ? r : (int64_t)position;
+    s->entry_offset = g->base_offset + entry.relative_offset;
+    s->entry_timestamp = entry.timestamp;
+    return position;
 }
 
 static int search_segment(struct kb_fs *fs, struct time_search *s, const struct time_segment *g,
@@ -154,14 +162,12 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
 {
     struct kb_fd *fd = NULL;
     int r = kb_fs_open(fs, g->path, KB_FS_READ, &fd);
-    int64_t position = r == 0 && indexed ? begin_at(fs, fd, g, s->at_least, s->op->from_offset) : r;
-    if (position < 0) {
-        r = (int)position;
-        goto out;
-    }
+    if (r < 0)
+        return r;
+    uint64_t position = indexed ? begin_at(fs, fd, g, s) : 0;
     for (;;) {
         struct log_scan scan = {.segment_base = g->base_offset,
-                                .position = (uint64_t)position,
+                                .position = position,
                                 .limit = UINT64_MAX,
                                 .stop_offset = INT64_MAX,
                                 .epoch = -1,
@@ -171,7 +177,9 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
                                 .arg = s};
         log_scan_trust(&scan);
         r = log_scan_across(fs, fd, &scan, &(struct log_crossing){.known = &s->op->ranges});
-        bool misled = scan.bad && scan.position == (uint64_t)position && position != 0;
+        bool misled = r == 0 && position != 0 &&
+                      (s->entry_offset >= 0 || (scan.bad && scan.position == position));
+        s->entry_offset = -1;
         if (r == 0 && scan.bad && !misled && scan.next_offset < s->op->bound) {
             r = -KB_ECORRUPT;
             *s->corrupt_offset = scan.next_offset > g->base_offset ? scan.next_offset
@@ -181,11 +189,8 @@ static int search_segment(struct kb_fs *fs, struct time_search *s, const struct 
             break;
         position = 0; /* a garbled index file */
     }
-    if (r == 0)
-        r = s->error;
-out:
     (void)kb_fs_close(fs, fd);
-    return r;
+    return r == 0 ? s->error : r;
 }
 
 /* Raise s to the segment's largest record, if that is larger. The segment's own largest timestamp
@@ -223,7 +228,8 @@ static int time_run(struct kb_job *job, struct kb_fs *fs)
                             .maximum = op->timestamp == LOG_TIME_MAX,
                             .at_least = op->timestamp == LOG_TIME_MAX ? 0 : op->timestamp,
                             .found = {-1, -1, -1},
-                            .corrupt_offset = &op->corrupt_offset};
+                            .corrupt_offset = &op->corrupt_offset,
+                            .entry_offset = -1};
     if (s.maximum)
         qsort(op->segments, op->segment_count, sizeof(op->segments[0]), compare_newest);
     int r = 0;

@@ -10,7 +10,7 @@
 #include "replication/log/format/index.h"
 #include "replication/log/format/producers.h"
 
-enum { LOG_SCAN_LOOKUP_BYTES = 8 << 10 }; /* the window of a scan that starts at an index entry */
+enum { LOG_SCAN_LOOKUP_BYTES = 12 << 10 }; /* the window of a scan that starts at an index entry */
 
 /* Reading a segment file batch by batch inside a job. */
 
