@@ -99,8 +99,10 @@ static int search_step(void *arg, const struct log_head *h, const uint8_t *bytes
 {
     struct time_search *s = arg;
     if (s->entry_offset >= 0) {
+        if (h->last_offset < s->entry_offset && h->max_timestamp < s->entry_timestamp)
+            return 0;
         if (h->last_offset != s->entry_offset || h->max_timestamp != s->entry_timestamp)
-            return h->last_offset < s->entry_offset ? 0 : SEARCH_STOP;
+            return SEARCH_STOP;
         s->entry_offset = -1;
     }
     if (h->base_offset >= s->op->bound)

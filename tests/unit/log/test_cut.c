@@ -852,6 +852,32 @@ START_TEST(time_index__turned_bits_change_no_answer)
 }
 END_TEST
 
+START_TEST(time_index__is_not_confirmed_by_a_later_batch_with_its_timestamp)
+{
+    static const char path[] = LW_DIR "/00000000000000000000.timeindex";
+    struct lw l;
+    lw_init(&l, 11);
+    l.options.config.segment_bytes = 4500;
+    l.options.config.index_interval_bytes = 1000;
+    lw_create(&l, 0);
+    for (int i = 0; i < 40; i++)
+        ck_assert_int_eq(lw_append(&l, 0, 1, 60,
+                                   i < 12   ? 1000
+                                   : i < 14 ? 1033
+                                            : 1076 + 43L * (i / 20)),
+                         0);
+    lw_settle(&l);
+    ck_assert_uint_gt(log_segment_count(l.log), 1);
+    lw_close(&l);
+    struct kb_buf index = read_file(&l, path);
+    ck_assert_uint_gt(index.size, (size_t)2 * LOG_INDEX_TIME_SIZE);
+    ck_assert_uint_eq(kb_get_be32(index.data + LOG_INDEX_TIME_SIZE + 8), 14);
+    look_with_turned_bit(&l, path, (2 * LOG_INDEX_TIME_SIZE) - 1, 0);
+    kb_buf_release(&index);
+    lw_release(&l);
+}
+END_TEST
+
 /* What a start could not write for want of space is no index of the next one (seed 85848). */
 START_TEST(time_index__made_on_a_full_disk_is_not_believed)
 {
@@ -890,4 +916,6 @@ UNIT_MAIN("log_cut", truncate__is_visible_at_once_and_durable_when_done, truncat
           reset__a_crash_at_any_call_leaves_old_or_empty, retention__by_size,
           retention__a_disk_that_fails_is_told, retention__by_time_rolls_the_active_segment,
           start_offset__removes_whole_segments_below, offset_for_time__agrees_with_a_plain_search,
-          time_index__turned_bits_change_no_answer, time_index__made_on_a_full_disk_is_not_believed)
+          time_index__turned_bits_change_no_answer,
+          time_index__is_not_confirmed_by_a_later_batch_with_its_timestamp,
+          time_index__made_on_a_full_disk_is_not_believed)
