@@ -273,9 +273,10 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
         bound = corrupt->from;
     /* The cache has each small batch in a block of its own, so a long range of them is sent much
      * faster from the file. */
+    const bool uses_cache = !r->as_files && !r->doubted;
     const bool is_long = r->may_skip && !r->parsed && r->max_bytes >= READ_SENDFILE_MIN &&
                          log_cache_batches_from(log, r->offset) >= READ_CACHED_BATCHES_MAX;
-    if (!r->as_files && !r->doubted && !is_long && log_cache_read(log, r, bound))
+    if (uses_cache && !is_long && log_cache_read(log, r, bound))
         return LOG_READ_OK;
     size_t segment = log_segment_find(log, r->offset);
     /* A truncation inside a corrupt range may have left later batches in a closed segment. */
@@ -289,13 +290,13 @@ int log_read_try(struct log *log, struct log_read *r, unsigned tries, size_t blo
     struct intact intact = intact_around(log, segment, r->offset);
     if (position < intact.position)
         position = intact.position;
-    if (known && tries == 0 && !r->doubted) {
-        int e = read_resident(log, r, segment, &w, position);
-        if (e == LOG_READ_OK || e == -KB_ELIMIT)
-            return e;
-    }
+    int e = known && tries == 0 && !r->doubted ? read_resident(log, r, segment, &w, position)
+                                               : -KB_EAGAIN;
     struct cold_read c = {segment, known, position, intact, tries, block_bytes};
-    return log_read_cold(log, r, &w, &c);
+    if (e != LOG_READ_OK && e != -KB_ELIMIT)
+        e = log_read_cold(log, r, &w, &c);
+    /* The cache needs no memory for reads, so its consumers do not wait for those of the disk. */
+    return e == -KB_ELIMIT && uses_cache && log_cache_read(log, r, bound) ? LOG_READ_OK : e;
 }
 
 int log_read(struct log *log, struct log_read *r)

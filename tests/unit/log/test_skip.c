@@ -1,6 +1,7 @@
 /* A consumer's read that skips headers by the index returns what the walk does. */
 #include "proto/base/crc32c.h"
 #include "proto/base/prng.h"
+#include "replication/log/cache.h"
 #include "replication/log/format/head.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
@@ -130,5 +131,32 @@ START_TEST(empty_batch__is_never_skipped)
 }
 END_TEST
 
-UNIT_MAIN("skip", ranges__are_those_of_the_walk_also_with_a_corrupt_index,
+START_TEST(tail_cache__serves_a_long_read_while_the_memory_for_reads_is_full)
+{
+    struct kb_budget budget = {.limit_bytes = 1 << 20};
+    struct kb_pool *pool = kb_pool_new(0);
+    struct log_read r = {.bound_offset = INT64_MAX, .max_bytes = LONG_BYTES, .may_skip = true};
+    lw_init(&l, 1);
+    l.cache = log_cache_new(64 << 20);
+    l.options.read_pool = pool;
+    l.options.read_budget = &budget;
+    l.options.config.segment_bytes = SEGMENT_BYTES;
+    lw_create(&l, 0);
+    for (int i = 0; i < 400; i++)
+        ck_assert_int_eq(lw_append(&l, 0, 1, 1000, 1000), 0);
+    lw_settle(&l);
+    sim_disk_settings(sim_host_disk(l.host))->cold_ppm = 1000000;
+    kb_budget_charge(&budget, budget.limit_bytes);
+    ck_assert_int_eq(log_read(l.log, &r), LOG_READ_OK);
+    ck_assert_uint_gt(r.records.size, LONG_BYTES - 2000);
+    kb_chain_release(&r.records);
+    kb_budget_give(&budget, budget.limit_bytes);
+    ck_assert_ptr_nonnull(read_range(0, INT64_MAX, LONG_BYTES, true).file);
+    lw_release(&l);
+    (void)kb_pool_free(pool);
+}
+END_TEST
+
+UNIT_MAIN("skip", tail_cache__serves_a_long_read_while_the_memory_for_reads_is_full,
+          ranges__are_those_of_the_walk_also_with_a_corrupt_index,
           headers__are_still_checked_for_other_readers, empty_batch__is_never_skipped)
