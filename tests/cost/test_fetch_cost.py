@@ -72,11 +72,11 @@ def repeated_without_session(topic, count, take):
     return take()
 
 
-def test_fetch_instructions(bench, note):
+def instructions(bench, *functions):
+    """Starts a broker. Returns what counts the instructions for one record, within those functions or else in all."""
     def wrap(broker):
-        # Only the fetch's handler and its wake-ups are counted. Ticks and Produce requests would hide a difference.
         return ["valgrind", "-q", "--tool=callgrind", "--instr-atstart=no", f"--callgrind-out-file={broker.dir}.out",
-                f"--vgdb-prefix={broker.dir}.vgdb", *(f"--toggle-collect={name}" for name in ("api_fetch", "on_hold"))]
+                f"--vgdb-prefix={broker.dir}.vgdb", *(f"--toggle-collect={name}" for name in functions)]
 
     def tell(*words):
         subprocess.run(["vgdb", f"--vgdb-prefix={cluster.broker(1).dir}.vgdb", *words], check=True, capture_output=True, timeout=120)
@@ -89,10 +89,20 @@ def test_fetch_instructions(bench, note):
     bench.start(cluster)
     topic = Topic(cluster.broker(1))
     tell("instrumentation", "on")
+    return lambda run, count: min(run(topic, count, take) for _ in range(PASSES)) // RECORDS
+
+
+def test_fetch_instructions(bench, note):
+    # Only the fetch's handler and its wake-ups are counted. Ticks and Produce requests would hide a difference.
+    cost = instructions(bench, "api_fetch", "on_hold")
     for run, ratio_max in ((incremental_fetch, 1.1), (wake_up_without_session, 1.5)):
-        narrow, wide = (min(run(topic, count, take) for _ in range(PASSES)) // RECORDS for count in (NARROW, WIDE))
+        narrow, wide = cost(run, NARROW), cost(run, WIDE)
         note(f"{run.__name__}: {narrow} instructions with {NARROW} partitions, {wide} with {WIDE}")
         assert 0 < wide <= ratio_max * narrow
-    narrow, wide = (min(repeated_without_session(topic, count, take) for _ in range(PASSES)) // RECORDS for count in (NARROW, WIDE))
-    note(f"repeated_without_session: {(each := (wide - narrow) // (WIDE - NARROW))} instructions for each idle partition")
+
+
+def test_idle_partitions_of_a_fetch_without_session(bench, note):
+    cost = instructions(bench)
+    each = (cost(repeated_without_session, WIDE) - cost(repeated_without_session, NARROW)) // (WIDE - NARROW)
+    note(f"{each} instructions for each idle partition")
     assert 0 < each < IDLE_PARTITION_MAX

@@ -261,6 +261,21 @@ START_TEST(writer__refuses_what_a_version_cannot_carry)
 }
 END_TEST
 
+START_TEST(writer__empty_records_end_no_slice)
+{
+    const struct kb_chain none = {0};
+    struct kb_chain chain = {0};
+    struct kw_writer w;
+    kw_writer_init(&w, &chain);
+    for (int i = 0; i < 100; i++)
+        kw_put_records(&w, false, true, (struct kw_bytes){0}, &none);
+    ck_assert_int_eq(kw_writer_finish(&w), 0);
+    ck_assert_uint_eq(chain.size, 400);
+    ck_assert_uint_eq(chain.count, 1);
+    kb_chain_release(&chain);
+}
+END_TEST
+
 START_TEST(writer__records_go_by_reference)
 {
     struct kb_block *block = kb_block_copy("0123456789", 10);
@@ -454,6 +469,6 @@ UNIT_MAIN("codec", varints__round_trip_and_limits, reader__first_error_stays,
           tags__a_known_one_must_fill_its_size,
           messages__bytes_behind_a_request_are_left_to_the_caller,
           writer__refuses_what_a_version_cannot_carry, writer__records_go_by_reference,
-          writer__large_messages_span_blocks, request_header__fits_api_and_version,
-          response_header__of_api_versions_never_has_tags, api_table__is_in_order_and_complete,
-          errors__have_names_and_texts)
+          writer__empty_records_end_no_slice, writer__large_messages_span_blocks,
+          request_header__fits_api_and_version, response_header__of_api_versions_never_has_tags,
+          api_table__is_in_order_and_complete, errors__have_names_and_texts)
