@@ -151,7 +151,7 @@ static const struct meta_key settings[] = {
         "sasl.oauthbearer.jwks.endpoint.refresh.ms", LONG, "3600000", 1, INT64_MAX,
         "How often the signing keys are reloaded. A token with an unknown key also reloads them.")},
     {KEY("sasl.oauthbearer.expected.issuer", STRING, NULL,
-         "The issuer that a token must name. If unset, any is accepted, with a warning.")},
+         "The issuer that a token must name. It is required, unless any issuer is allowed.")},
     {KEY("sasl.oauthbearer.expected.audience", LIST, NULL,
          "A token must name one of these audiences. If unset, it must name none.")},
     {KEY("sasl.oauthbearer.allow.unverified.issuer", BOOLEAN, "false",
