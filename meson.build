@@ -54,8 +54,12 @@ if get_option('line_counts')
 endif
 # Under sanitizers, optimising pays only for the libraries in which the tests spend their time.
 often_run = get_option('line_counts') ? ['optimization=1'] : []
-# Code that waits for brokers or for an operator gains nothing from -O2, which takes half as long again to compile.
+# Code that rarely runs, or that only calls other libraries, gains nothing from -O2, which takes half as long again to compile.
 rarely_run = get_option('optimization') == '2' ? ['optimization=1'] : []
+if cc.get_id() == 'gcc' and host_machine.cpu_family() == 'x86_64'
+  # This pass takes a tenth of the compiler's time, and these processors order instructions themselves.
+  add_project_arguments('-fno-schedule-insns2', language: languages)
+endif
 if get_option('mutants')
   add_project_arguments('-DKB_MUTANTS', language: 'c')
 endif

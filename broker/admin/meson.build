@@ -92,5 +92,6 @@ admin_lib = static_library('admin', files(
     'util/units.c',
     'util/watch.c',
   ),
-  include_directories: root_inc, dependencies: admin_deps, implicit_include_directories: false, c_pch: 'client/client.h')
+  include_directories: root_inc, dependencies: admin_deps, implicit_include_directories: false, c_pch: 'client/client.h',
+  override_options: rarely_run)
 admin_dep = declare_dependency(link_with: admin_lib, include_directories: root_inc, dependencies: admin_deps)

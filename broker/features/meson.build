@@ -137,7 +137,7 @@ features_lib = static_library('features', files(
     'tier/upload.c',
   ),
   include_directories: root_inc, dependencies: features_deps,
-  implicit_include_directories: false, c_pch: '../node/base/state.h')
+  implicit_include_directories: false, c_pch: '../node/base/state.h', override_options: rarely_run)
 # A node with its handlers and all features.
 node_dep = declare_dependency(link_with: features_lib, dependencies: features_deps)
 api_dep = node_dep

@@ -103,6 +103,7 @@ http_lib = static_library('http', http_assets, files(
   c_args: ['-DHTTP_SANITIZED=' + (get_option('b_sanitize') == 'none' ? 'false' : 'true'),
     '-DKVORUM_VERSION="' + meson.project_version() + '"'],
   include_directories: root_inc, dependencies: http_deps,
-  implicit_include_directories: false, c_pch: '../admin/client/client.h')
+  implicit_include_directories: false, c_pch: '../admin/client/client.h',
+  override_options: rarely_run)
 http_dep = declare_dependency(link_with: http_lib, include_directories: root_inc,
   dependencies: http_deps)

@@ -4,6 +4,6 @@ krb5_headers_dep = dependency('mit-krb5-gssapi', 'krb5-gssapi', version: '>=1.18
 kerb_lib = static_library('kerb',
   files('acceptor.c', 'configuration.c', 'initiator.c', 'library.c', 'rules.c'),
   include_directories: root_inc, dependencies: [ks_dep, tls_dep, krb5_headers_dep],
-  implicit_include_directories: false)
+  implicit_include_directories: false, override_options: rarely_run)
 kerb_dep = declare_dependency(link_with: kerb_lib, include_directories: root_inc,
   dependencies: [ks_dep, tls_dep])

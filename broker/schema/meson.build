@@ -16,14 +16,16 @@ if has_protobuf and protobuf_dep.version().version_compare('<3.22')
   endif
 endif
 sch_deps = [kb_dep, jansson_dep, crypto_dep, dependency('libpcre2-8'), cc.find_library('m')]
+# These files compile as one, because most of their time goes to the same templates.
+sch_protobuf_lib = static_library('sch_protobuf', protobuf_sources,
+  cpp_args: ['-Wno-pedantic'], # bytes.h has compound literals
+  include_directories: root_inc, dependencies: [sch_deps, protobuf_dep],
+  implicit_include_directories: false, override_options: rarely_run + ['unity=on', 'unity_size=100'])
 sch_lib = static_library('sch',
   files('schema.c', 'values.c', 'walk.c',
     'avro/compare.c', 'avro/decimal.c', 'avro/decode.c', 'avro/encode.c', 'avro/parse.c', 'avro/print.c',
     'json/compare.c', 'json/keywords.c', 'json/parse.c', 'json/validate.c'),
-  protobuf_sources,
-  cpp_args: ['-Wno-pedantic'], # bytes.h has compound literals
-  cpp_pch: has_protobuf ? 'protobuf/protobuf.hh' : [],
-  include_directories: root_inc, dependencies: [sch_deps, protobuf_dep],
-  implicit_include_directories: false)
+  link_with: sch_protobuf_lib, include_directories: root_inc, dependencies: sch_deps,
+  implicit_include_directories: false, override_options: rarely_run)
 sch_dep = declare_dependency(link_with: sch_lib, include_directories: root_inc,
   dependencies: [kb_dep, jansson_dep])

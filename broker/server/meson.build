@@ -115,5 +115,6 @@ srv_core_dep = declare_dependency(link_with: srv_lib, include_directories: root_
 
 # `kvorum backup copy` belongs to a feature.
 srv_copy_lib = static_library('srv_copy', files('copy/catalog.c', 'copy/copy.c', 'copy/objects.c', 'copy/retry.c'),
-  dependencies: [srv_core_dep, node_dep], implicit_include_directories: false)
+  dependencies: [srv_core_dep, node_dep], implicit_include_directories: false,
+  override_options: rarely_run)
 srv_dep = declare_dependency(link_with: srv_copy_lib, dependencies: [srv_core_dep, node_dep])

@@ -8,6 +8,6 @@ tls_lib = static_library('ktls',
     'jvm.c', 'letter_case.c', 'pattern.c', 'pem.c', 'pkcs12.c', 'principal.c', 'store.c', 'trial.c',
     'trust.c'),
   include_directories: root_inc, dependencies: [tls_deps, curl_headers_dep],
-  implicit_include_directories: false)
+  implicit_include_directories: false, override_options: rarely_run)
 tls_dep = declare_dependency(link_with: tls_lib, include_directories: root_inc,
   dependencies: tls_deps)

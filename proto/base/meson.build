@@ -8,6 +8,6 @@ kb_lib = static_library('kb', kb_mutants,
 # A library of its own, because RE2's compiler flags are not valid for C.
 kb_regex_lib = static_library('kb_regex', 'regex.cc', include_directories: root_inc,
   dependencies: dependency('re2'),
-  implicit_include_directories: false)
+  implicit_include_directories: false, override_options: rarely_run)
 kb_dep = declare_dependency(link_with: [kb_lib, kb_regex_lib], include_directories: root_inc,
   dependencies: threads_dep)

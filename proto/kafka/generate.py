@@ -3,8 +3,9 @@
 
 usage: generate.py OUT_DIR SCHEMA...
 
-Writes into OUT_DIR: messages.h; api_table.c; one message_<schema>.c per schema file; and
-messages_table.c, every message behind void pointers with a JSON dump, for tools and tests.
+Writes into OUT_DIR: messages.h; api_table.c; and messages.c, which ends with a table of every
+message behind void pointers with a JSON dump, for tools and tests. It is one file, because
+parsing messages.h takes longer than compiling the code of one schema.
 """
 import os
 import sys
@@ -445,7 +446,7 @@ const struct kw_api *kw_api_table(size_t *ret_count)
 def make_table(schemas):
     c = Code()
     c.add(NOTE)
-    return make_messages_table(schemas, c, is_set, needs_is_default, define_is_default)
+    return make_messages_table(schemas, c, is_set)
 
 
 def main():
@@ -455,9 +456,7 @@ def main():
     except SchemaError as e:
         sys.exit(str(e))
     files = {'messages.h': make_header(schemas), 'api_table.c': make_api_table(schemas),
-             'messages_table.c': make_table(schemas)}
-    for schema in schemas:
-        files[f'message_{schema.stem}.c'] = make_source(schema)
+             'messages.c': ''.join(map(make_source, schemas)) + make_table(schemas)}
     for name, text in files.items():
         with open(os.path.join(out_dir, name), 'w', encoding='utf-8') as out:
             out.write(text)

@@ -1,4 +1,4 @@
-"""Generates messages_table.c: every message behind void pointers, with a JSON dump."""
+"""Generates the end of messages.c: every message behind void pointers, with a JSON dump."""
 from kw_schema import NUMBERS, camel
 
 # Not topic_config_error_code: the topic has been created, and only its configs are hidden.
@@ -117,7 +117,7 @@ static void any_{m.stem}_dump(struct kb_buf *out, int16_t version, const void *m
 ''')
 
 
-def make_messages_table(schemas, code, is_set, needs_is_default, define_is_default):
+def make_messages_table(schemas, code, is_set):
     c = code
     c.add('#include "proto/kafka/messages.h"')
     c.add('#include "proto/kafka/dump.h"')
@@ -125,9 +125,6 @@ def make_messages_table(schemas, code, is_set, needs_is_default, define_is_defau
     rows, by_key = [], []
     for schema in schemas:
         for m in schema.messages:
-            for s in m.structs:
-                if needs_is_default(s):
-                    define_is_default(c, s)
             for s in m.structs:
                 define_dump(c, s, is_set)
                 if has_errors(s):

@@ -23,22 +23,23 @@ kw_schemas = [
   'transaction_records', 'txn_offset_commit', 'unregister_broker', 'unregister_controller',
   'update_features', 'write_txn_markers',
 ]
-kw_outputs = ['messages.h', 'api_table.c', 'messages_table.c']
 kw_schema_files = []
 foreach name : kw_schemas
-  kw_outputs += 'message_' + name + '.c'
   kw_schema_files += files('schema' / name + '.kw')
 endforeach
 kw_generated = custom_target('kw_messages',
-  output: kw_outputs, input: kw_schema_files,
+  output: ['messages.h', 'api_table.c', 'messages.c'], input: kw_schema_files,
   command: [python, files('generate.py'), '@OUTDIR@', '@INPUT@'],
   depend_files: files('kw_schema.py', 'kw_table.py'))
 
-kw_lib = static_library('kw', kw_generated,
+kw_messages_lib = static_library('kw_messages', kw_generated, include_directories: root_inc,
+  implicit_include_directories: false, override_options: rarely_run)
+kw_lib = static_library('kw',
   files('acl.c', 'acl_host.c', 'batch.c', 'batch_build.c', 'batch_check.c', 'batch_rewrite.c',
     'call.c', 'codec_read.c', 'codec_write.c', 'compress.c',
     'decompress.c', 'dump.c', 'error.c', 'header.c', 'names.c', 'record_source.c', 'records.c',
     'workarounds.c'),
+  kw_generated[0], objects: kw_messages_lib.extract_all_objects(recursive: false),
   include_directories: root_inc, dependencies: [kb_dep, zstd_dep, lz4_dep, zlib_dep, snappy_dep],
   implicit_include_directories: false)
 kw_dep = declare_dependency(link_with: kw_lib, sources: kw_generated[0],

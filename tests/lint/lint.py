@@ -53,7 +53,7 @@ HEADERS_TOO = {"proto/base/crc32c.c": {"pthread.h", "nmmintrin.h", "sys/auxv.h"}
 # Static variables that change: the log sink, the list of threads, tables filled once, and zstd contexts that were reset for reuse.
 GLOBALS = {"libapi.a": {"table"},
            "libsrv.a": {"sink", "expat", "census"}, "libktls.a": {"libcurl"}, "libkerb.a": {"libgssapi"}, "libkw.a": {"spares"},
-           "libsch.a": {"_ZStL8__ioinit"},  # from <iostream>, which libprotobuf includes
+           "libsch_protobuf.a": {"_ZStL8__ioinit"},  # from <iostream>, which libprotobuf includes
            "libkc_proto.a": {"kvorum__registry_schema__type__default_value"},  # a constant, which protoc-c does not declare const
            "libkb.a": {"sink", "table", "table_once", "lane_shift", "lane_once"}}
 # The command line and the world's own room may touch the world; so may programs that stand outside the broker.

@@ -41,6 +41,7 @@ def check_files(database, paths, analyze):
     if all(path.endswith(".c") for path in paths):
         left_out += ONLY_FOR_CPP
     r = subprocess.run([f"clang-tidy-{os.environ['CLANG']}", "-p", database, "--quiet", "--extra-arg=-Wno-unknown-warning-option",
+                        "--extra-arg=-Wno-ignored-optimization-argument",
                         "--extra-arg=-Wno-deprecated-declarations",  # Debian's libstdc++ has some; the build checks ours
                         "--checks=" + ",".join(left_out), *paths], capture_output=True, text=True, check=False)
     found = [line.replace(os.getcwd() + "/", "") for line in r.stdout.split("\n") if re.search(r": (error|warning): ", line)]
