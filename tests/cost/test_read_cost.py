@@ -8,6 +8,8 @@ from load import wait_until
 from test_cost import SETTINGS
 from test_scaling_cost import create
 
+SEGMENTS = (("closed", 0), ("active", 9000))  # each with an offset in it
+
 
 def reads_of(broker):
     """The bytes and calls of the broker so far, also those of sendfile."""
@@ -31,8 +33,8 @@ def node(bench):
         yield cluster.broker(1), connection
 
 
-def test_a_catch_up_and_lookups_by_time(node, note):
-    broker, connection = node
+def write_backlog(connection):
+    """Returns the first timestamp. It rises by 1 ms with every tenth record."""
     assert connection.create_topic("t", 1, 1, {"segment.bytes": str(8 << 20)})[0] == wire.NONE
     wait_until("its log", lambda: not connection.end_offset("t", 0)[0])
     first_ms, large = int(time.time() * 1000), wire.batch([bytes(1_000_000)])
@@ -40,22 +42,35 @@ def test_a_catch_up_and_lookups_by_time(node, note):
     write_all(connection, "t", [(0, stamped[i // 10]) for i in range(13000)])
     create(connection, "other", 1)
     write_all(connection, "other", [(0, large)] * 24)  # these batches push the others out of the broker's cache
+    return first_ms
+
+
+def test_a_catch_up(node, note):
+    broker, connection = node
+    write_backlog(connection)
 
     def fetch(offset):
         before = reads_of(broker)
         size = len(connection.fetch("t", 0, offset)[2])
         return [(now - then) / size for now, then in zip(reads_of(broker), before, strict=True)]
+    for segment, offset in SEGMENTS:
+        per_byte, calls = min(fetch(offset) for _ in range(5))
+        note(f"{segment} segment: {per_byte:.2f} bytes per byte, {calls * 1e6:.0f} calls per MB; ")
+        assert per_byte < 1.3 and calls * 1e6 < 80
+
+
+def test_lookups_by_time(node, note):
+    broker, connection = node
+    first_ms = write_backlog(connection)
 
     def look_up(step):
         before = reads_of(broker)[0]
         response = connection.request("ListOffsets", 1, topics=[{"name": "t", "partitions": [{"timestamp": first_ms + step}]}])
         assert response["topics"][0]["partitions"][0]["offset"] == 10 * step
         return reads_of(broker)[0] - before
-    for segment, offset in ("closed", 0), ("active", 9000):
-        per_byte, calls = min(fetch(offset) for _ in range(5))
+    for segment, offset in SEGMENTS:
         lookup = max(look_up(offset // 10 + step) for step in (100, 300))
-        note(f"{segment} segment: {per_byte:.2f} bytes per byte, {calls * 1e6:.0f} calls per MB, {lookup} bytes per lookup; ")
-        assert per_byte < 1.3 and calls * 1e6 < 80
+        note(f"{segment} segment: {lookup} bytes per lookup; ")
         assert lookup < 64000
 
 

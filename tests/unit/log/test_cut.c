@@ -7,6 +7,7 @@
 #include "proto/base/err.h"
 #include "proto/base/prng.h"
 #include "replication/log/format/producers.h"
+#include "replication/log/format/index.h"
 #include "tests/unit/log/log_world.h"
 #include "tests/unit/unit.h"
 
