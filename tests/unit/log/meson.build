@@ -10,7 +10,7 @@ test('log_dir_version', executable('test_log_dir_version', 'test_dir_version.c',
 test('log_trash', executable('test_log_trash', 'test_trash.c', 'dir_life.c',
   dependencies: [log_dep, sim_dep, check_dep]), suite: 'unit', protocol: 'exitcode')
 log_world = static_library('log_world', 'log_world.c', dependencies: [log_dep, sim_dep, check_dep])
-foreach name : ['create', 'cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'queue', 'recover', 'replace', 'replace_live', 'savepoint', 'scrub', 'settings', 'side_files', 'skip', 'trim', 'transactions']
+foreach name : ['create', 'cut', 'cut_delta', 'epochs', 'full', 'index', 'large', 'log', 'proof', 'queue', 'recover', 'replace', 'replace_live', 'savepoint', 'scrub', 'settings', 'side_files', 'skip', 'time', 'trim', 'transactions']
   test('log_' + name, executable('test_log_' + name, 'test_' + name + '.c',
     link_with: log_world, dependencies: [log_dep, sim_dep, check_dep]),
     suite: 'unit', protocol: 'exitcode')
