@@ -46,9 +46,23 @@ def stores(host: Host, ages: list[int]) -> bool:
     return host.run("cat " + " ".join(f"/var/lib/kvorum/aged-{age}-?/*.log" for age in ages) + " | grep -q aged-").returncode == 0
 
 
+def check_pause(e: Estate) -> None:
+    """Retention pauses for a day after a restore. The test cannot wait for that, so it goes on with new topics."""
+    topics = [f"aged-{age}" for age in AGES_H]
+    write_aged_records(e, max(AGES_H))
+    time.sleep(5)  # several checks of the retention
+    missing = set().union(*e.aged.values()) - read(e, *topics)
+    assert not missing, f"{len(missing)} records are missing after the restore, such as {min(missing)}"
+    e.must(f"kvorum topic rm {' '.join(topics)} --purge --yes")
+    e.must(f"kvorum topic create {' '.join(topics)} --partitions {PARTITIONS}")
+    e.aged, e.just_restored = {age: set() for age in AGES_H}, False
+
+
 def records(e: Estate, rng: random.Random) -> None:
     """Checks that expired records leave every broker whose own config file says so, whatever the other files say, and that all other
     records stay."""
+    if e.just_restored:
+        check_pause(e)
     expired = [age for age in AGES_H if age > e.retention_h]
     write_aged_records(e, max(set(AGES_H) - set(expired)), min(expired))
     for host in e.hosts:

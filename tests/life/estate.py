@@ -96,6 +96,7 @@ class Estate:
         self.company: Authority | None = None  # issues the certificates, instead of ca.key
         self.rehearsed: dict[Path, bytes] = {}
         self.aged: dict[int, set[str]] = {age: set() for age in AGES_H}
+        self.just_restored = False
 
     def type(self, command: str) -> subprocess.CompletedProcess:
         """Runs a command on the operator's machine. Confirms its plan, and stops a node when the command asks for that."""

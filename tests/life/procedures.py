@@ -242,4 +242,5 @@ def restore(e: Estate, rng: random.Random) -> None:
     assert result.returncode == 0, result.stdout
     for application in e.applications:
         application.deploy()
+    e.just_restored = True
     e.must("kvorum backup create")
