@@ -60,7 +60,9 @@ class Results:
             self.repeated.append(id_of(report))
             reports.clear()
         reports.append(report)
-        if report.when == "teardown" and (notes := notes_of(report)):
+        # A long suite shows each error at once, so that nobody has to wait for its end.
+        errors = [error_of(reports)] if any(earlier.failed for earlier in reports) else []
+        if report.when == "teardown" and (notes := notes_of(report) + errors):
             result = row(reports)
             heading = f" {report.head_line}: {result['outcome']} in {result['seconds']} s"
             self.config.get_terminal_writer().write("\n    ".join([heading, *notes]) + "\n", flush=True)
