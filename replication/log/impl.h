@@ -273,7 +273,7 @@ void log_segments_splice(struct log *log, size_t first, size_t count);
 /* Index of the segment that holds offset (the last one with base <= offset; 0 at least). */
 size_t log_segment_find(const struct log *log, int64_t offset);
 void log_fail(struct log *log, int error);
-/* How a job ended that nobody waits for, one that removes files: it may find nothing or no space,
+/* The result of a job that removes files or writes temporary ones. It may find nothing or no space,
  * but a disk that failed is not trusted (9.3). */
 void log_removed(struct log *log, int result);
 
@@ -306,7 +306,7 @@ void log_job_prepare(struct log *log, struct log_job *j,
                      int (*run)(struct kb_job *job, struct kb_fs *fs),
                      void (*finish)(struct log *, struct log_job *, int),
                      void (*release)(struct log_work *));
-#define LOG_JOB_OF(job_ptr) ((struct log_job *)((char *)(job_ptr)-offsetof(struct log_job, job)))
+#define LOG_JOB_OF(job_ptr) ((struct log_job *)((char *)(job_ptr) - offsetof(struct log_job, job)))
 
 struct log_step *log_step_new(void (*start)(struct log *, struct log_step *), bool quiet,
                               log_done_fn *fn, void *user);

@@ -29,7 +29,7 @@ static int unlink_file(struct kb_fs *fs, const struct log_install *in, const cha
     return r == -KB_ENOENT ? 0 : r;
 }
 
-static int copy_segment(struct kb_fs *fs, const struct log_install *in, const char *to_path)
+static int copy_segment(struct kb_fs *fs, struct log_install *in, const char *to_path)
 {
     struct kb_fd *from = NULL;
     struct kb_fd *to = NULL;
@@ -39,28 +39,28 @@ static int copy_segment(struct kb_fs *fs, const struct log_install *in, const ch
     int64_t size = r == 0 ? kb_fs_size(fs, from) : r;
     r = size < 0 ? (int)size : kb_fs_open(fs, to_path, KB_FS_WRITE | KB_FS_CREATE, &to);
     if (r == 0)
-        r = log_copy_bytes(fs, from, 0, to, 0, (uint64_t)size);
+        r = log_copy_bytes(fs, in, from, 0, to, 0, (uint64_t)size);
     if (r == 0)
-        r = kb_fs_sync(fs, to);
+        r = log_install_wrote(in, kb_fs_sync(fs, to));
     (void)kb_fs_close(fs, from);
     (void)kb_fs_close(fs, to);
     return r;
 }
 
-static int keep_as_stray(struct kb_fs *fs, const struct log_install *in)
+static int keep_as_stray(struct kb_fs *fs, struct log_install *in)
 {
     const char *dir = in->staging.path;
     char *path = log_segment_path(dir, in->facts.base_offset, ".log");
     int r = kb_fs_mkdir(fs, dir);
     if (r == 0)
-        r = log_metadata_save(fs, dir, &in->topic_id, in->view.gaps_below);
+        r = log_install_wrote(in, log_metadata_save(fs, dir, &in->topic_id, in->view.gaps_below));
     if (r == 0)
-        r = log_epochs_save(fs, dir, &in->view.epochs);
+        r = log_install_wrote(in, log_epochs_save(fs, dir, &in->view.epochs));
     /* A linked partition may be on another volume, and some file systems have no links. */
     if (r == 0 && kb_fs_link(fs, in->view.segments[0].path, path) < 0)
         r = copy_segment(fs, in, path);
     if (r == 0)
-        r = log_staging_commit(fs, &in->staging);
+        r = log_install_wrote(in, log_staging_commit(fs, &in->staging));
     if (r < 0)
         log_staging_discard(fs, &in->staging);
     free(path);
@@ -270,6 +270,8 @@ static void build_done(struct log_range_op *op, int result)
     struct log_install *in = (struct log_install *)op;
     struct log *log = op->log;
     size_t at = 0;
+    if (in->disk_failed)
+        log_fail(log, -KB_EIO);
     if (!log_is_open(log))
         result = -KB_ECLOSED;
     else if (!log_view_is_current(log, &in->view, 0, &at))

@@ -111,6 +111,7 @@ struct log_install {
     struct kb_file *old_file;
     uint32_t token;
     bool linked;
+    bool disk_failed; /* a write or sync of the copy failed (9.3), not a read */
     int error;
     /* The new segment. */
     bool has_gaps;
@@ -134,8 +135,10 @@ char *log_spool_path(const char *dir);
 
 /* In a job: verify the batches, and write and sync NNN.log.tmp. It is removed on failure. */
 int log_rewrite_run(struct kb_fs *fs, struct log_install *in);
+/* Returns the result of a write or sync, and notes whether the disk has failed. */
+int log_install_wrote(struct log_install *in, int result);
 /* Copy bytes between files; unreadable sectors become filler. */
-int log_copy_bytes(struct kb_fs *fs, struct kb_fd *from, uint64_t from_position, struct kb_fd *to,
-                   uint64_t to_position, uint64_t size);
+int log_copy_bytes(struct kb_fs *fs, struct log_install *in, struct kb_fd *from,
+                   uint64_t from_position, struct kb_fd *to, uint64_t to_position, uint64_t size);
 
 #endif

@@ -48,8 +48,14 @@ void log_empty_batch(int64_t from, int64_t to, int32_t epoch, struct kb_buf *ret
     kb_buf_append(ret, p, sizeof(p));
 }
 
-int log_copy_bytes(struct kb_fs *fs, struct kb_fd *from, uint64_t from_position, struct kb_fd *to,
-                   uint64_t to_position, uint64_t size)
+int log_install_wrote(struct log_install *in, int result)
+{
+    in->disk_failed |= result == -KB_EIO;
+    return result;
+}
+
+int log_copy_bytes(struct kb_fs *fs, struct log_install *in, struct kb_fd *from,
+                   uint64_t from_position, struct kb_fd *to, uint64_t to_position, uint64_t size)
 {
     uint8_t *chunk = kb_alloc(WRITE_BYTES);
     int r = 0;
@@ -59,7 +65,7 @@ int log_copy_bytes(struct kb_fs *fs, struct kb_fd *from, uint64_t from_position,
         if (n != (int64_t)wanted)
             r = n < 0 ? (int)n : -KB_EIO;
         else
-            r = kb_fs_pwrite(fs, to, chunk, wanted, to_position + at);
+            r = log_install_wrote(in, kb_fs_pwrite(fs, to, chunk, wanted, to_position + at));
     }
     free(chunk);
     return r;
@@ -143,7 +149,8 @@ static int flush(struct rewrite *w)
     w->pending.size = 0;
     if (size == 0 || w->position <= w->present_bytes)
         return 0;
-    return kb_fs_pwrite(w->fs, w->fresh, w->pending.data, size, w->position - size);
+    return log_install_wrote(
+        w->in, kb_fs_pwrite(w->fs, w->fresh, w->pending.data, size, w->position - size));
 }
 
 static int put_batch(struct rewrite *w, const struct log_head *h, const uint8_t *batch)
@@ -242,7 +249,7 @@ static int on_range(void *arg, const struct log_range *range)
         put_padding(w);
     int r = flush(w);
     if (r == 0)
-        r = log_copy_bytes(w->fs, w->old, range->position, w->fresh, w->position,
+        r = log_copy_bytes(w->fs, w->in, w->old, range->position, w->fresh, w->position,
                            range->size_bytes);
     w->position += range->size_bytes;
     if (w->padded && range->to == w->replaced.from)
@@ -440,7 +447,7 @@ static int write_copy(struct rewrite *w, const char *path)
     if (r == 0)
         r = copy_segment(w);
     if (r == 0)
-        r = kb_fs_sync(w->fs, w->fresh);
+        r = log_install_wrote(w->in, kb_fs_sync(w->fs, w->fresh));
     (void)kb_fs_close(w->fs, w->old);
     (void)kb_fs_close(w->fs, w->fresh);
     if (!in_place)

@@ -53,7 +53,7 @@ static int drop_run(struct log_range_op *op, struct kb_fs *fs)
     return r == -KB_ENOENT ? 0 : r;
 }
 
-static void drop_done(struct log_range_op *op, int result)
+static void change_done(struct log_range_op *op, int result)
 {
     log_removed(op->log, result);
     log_range_op_end(op, result);
@@ -64,10 +64,7 @@ static void change_start(struct log_range_op *op)
     struct change *c = (struct change *)op;
     c->path = log_spool_path(op->log->dir);
     c->limits = log_space_limits(op->log);
-    if (c->block != NULL)
-        log_range_op_background(op, append_run, log_range_op_end);
-    else
-        log_range_op_background(op, drop_run, drop_done);
+    log_range_op_background(op, c->block != NULL ? append_run : drop_run, change_done);
 }
 
 static struct change *change_new(log_done_fn *fn, void *user)

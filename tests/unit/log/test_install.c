@@ -148,6 +148,24 @@ START_TEST(install__a_full_disk_changes_nothing)
 }
 END_TEST
 
+/* Rule 9.3 (seed 913001263). */
+START_TEST(install__a_failed_write_or_sync_fails_the_log)
+{
+    for (int kind = 0; kind < 4; kind++) {
+        struct lw l;
+        start(&l, 1);
+        lw_run(&l, 5000);
+        struct sim_disk_settings *disk = sim_disk_settings(sim_host_disk(l.host));
+        *(kind % 2 == 0 ? &disk->write_fail_next : &disk->sync_fail_next) = 1;
+        ck_assert_int_lt(kind < 2 ? rk_install(&l, 22, 25) : install_spooled(&l, 22, 25), 0);
+        ck_assert_int_eq(l.failures, 1);
+        rk_reopen(&l, LOG_WHOLE);
+        repair_rest(&l);
+        lw_release(&l);
+    }
+}
+END_TEST
+
 START_TEST(install__refuses_batches_of_another_history)
 {
     struct lw l;
@@ -583,7 +601,8 @@ UNIT_MAIN("log_install", install__any_part_of_a_range_stays_repaired,
           install__saves_the_snapshot_that_a_roll_skipped,
           install__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
           spool__a_crash_at_any_call_leaves_the_old_or_the_new_segment,
-          install__a_full_disk_changes_nothing, install__refuses_batches_of_another_history,
+          install__a_full_disk_changes_nothing, install__a_failed_write_or_sync_fails_the_log,
+          install__refuses_batches_of_another_history,
           install__takes_the_gaps_of_a_compacted_source,
           install__a_range_may_begin_below_the_log_start,
           install__keeps_intact_batches_that_the_range_hid,
