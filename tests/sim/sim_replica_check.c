@@ -380,12 +380,28 @@ static int64_t log_begin(const struct sim_log *l)
     return l->count > 0 ? l->batches[0].first : l->first_base;
 }
 
+/* A deletion that was never acknowledged counts too, once every replica has applied it. A repair
+ * fetches nothing below that start. */
+static int64_t healed_start(const struct sim_replica_check *c, uint32_t partition)
+{
+    int64_t lowest = c->options.starts != NULL
+                         ? sim_start_check_seen(c->options.starts, first_holder(c, partition),
+                                                partition)
+                         : 0;
+    for (uint32_t n = 0; n < c->options.disk_count && lowest > 0; n++) {
+        if (holds_it(c, n, partition) &&
+            sim_start_check_seen(c->options.starts, n, partition) < lowest)
+            lowest = sim_start_check_seen(c->options.starts, n, partition);
+    }
+    return lowest > log_start(c, partition) ? lowest : log_start(c, partition);
+}
+
 static void compare_durable(struct sim_replica_check *c, uint32_t partition, uint32_t node)
 {
     const struct sim_log *first = first_log(c, partition);
     const struct sim_log *l = &c->durable[(size_t)node * c->options.partitions + partition];
     size_t skip = 0, more = 0, same = 0; /* one of them may begin later */
-    int64_t start = log_start(c, partition);
+    int64_t start = healed_start(c, partition);
     while (skip < first->count &&
            (first->batches[skip].first < log_begin(l) || first->batches[skip].last < start))
         skip++;
@@ -410,7 +426,7 @@ static void check_sequences(struct sim_replica_check *c, uint32_t partition)
 {
     const struct sim_log *l = first_log(c, partition);
     struct kb_map next = {0}; /* (producer id, epoch) -> next sequence + 1 */
-    int64_t floor = log_start(c, partition);
+    int64_t floor = healed_start(c, partition);
     /* A copy may begin with a batch without records. */
     bool has_lost_front = l->first_base > 0 || floor > 0 ||
                           (l->count > 0 && l->batches[0].record_count == 0);
