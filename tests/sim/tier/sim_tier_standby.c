@@ -34,10 +34,14 @@ void sim_tier_standby_take(struct sim_tier *t, struct sim_tier_log *log)
 static void follow_deletions(struct sim_tier_standby *s)
 {
     struct sim_mirror *m = &s->tier->m;
-    struct sim_tier_log *log = sim_tier_log_now(s->logs, SIM_MIRROR_TRIMMED);
     struct sim_origin *trimmed = sim_mirror_current(m->check, SIM_MIRROR_TRIMMED);
     struct sim_copy *late = sim_mirror_copy_now(m, SIM_MIRROR_LATE);
-    if (log != NULL && trimmed != NULL) {
+    /* Records also expire while the source has no controller. */
+    struct sim_tier_log *log = trimmed != NULL
+                                   ? sim_tier_log_of(s->logs, SIM_MIRROR_TRIMMED,
+                                                     &trimmed->topic_id, trimmed->first_epoch)
+                                   : NULL;
+    if (log != NULL) {
         struct sim_tier_log ahead = *log; /* the other checkers keep the present time */
         trimmed->ledger.start = sim_tier_gone(&ahead, sim_world_wall_ms(m->world) + NEXT_TICK_MS);
     }
