@@ -70,6 +70,11 @@ static void on_got(void *arg, const struct kb_bucket_result *r)
     struct set *s = p->loading_into;
     char key[META_BACKUP_KEY_SIZE];
     int result = r->status == KB_BUCKET_NOT_FOUND ? -KB_ENOENT : -KB_EIO;
+    /* The set's version may have risen meanwhile, and then says that it lacks this backup. */
+    if (meta_backup_find(n->image, p->loading.id.sequence) == NULL) {
+        advance(n, 0);
+        return;
+    }
     meta_backup_key_format(&p->loading, key);
     if (r->status == KB_BUCKET_OK)
         result = tier_pins_merge(&s->pins, kb_view_of(r->block->data, r->block->size), key);
