@@ -115,6 +115,10 @@ static void look_at(struct sim_unclean_check *c, uint32_t node)
     int64_t high_watermark = up ? sim_probe_high_watermark(n, c->topic, 0) : -1;
     struct sim_log *log = &c->logs[node];
     sim_log_refresh(log, disk_of(c, node), c->dir, true);
+    /* A node may truncate what is not committed, although an unclean election commits it later. */
+    size_t cursor = 0;
+    for (struct record *r; (r = kb_map_next(&c->records, &cursor, NULL)) != NULL;)
+        r->holders &= r->committed ? UINT32_MAX : ~(1U << node);
     for (size_t i = 0; i < log->count; i++) {
         const struct sim_log_batch *b = &log->batches[i];
         struct record *r = kb_map_get(&c->records, id_of(b->epoch, b->first));
