@@ -26,6 +26,17 @@ void node_link_send_hello(struct node_link *l, const char *refusal)
     node_link_send(l, &h.message, NULL);
 }
 
+/* A delayed hello may be that of the older process. Raft then takes a running peer for dead, and
+ * only a new control link changes that (rule 7.2). */
+static void renew_control_links(struct node_peer *p)
+{
+    struct node_link *links[] = {p->dialled[NODE_CONTROL], p->accepted[NODE_CONTROL]};
+    for (size_t i = 0; i < sizeof(links) / sizeof(links[0]); i++) {
+        if (links[i] != nullptr && links[i]->state == NODE_LINK_OPEN)
+            kb_conn_close(links[i]->conn);
+    }
+}
+
 /* What a valid hello says about its sender, on either side. */
 static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__PeerHello *h)
 {
@@ -50,8 +61,11 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
                    h->console_url != NULL ? h->console_url : "");
     p->blank = h->cluster_id == NULL;
     if (former != 0 && former != h->incarnation && !p->dead &&
-        (p->closed_ms != 0 || p->fell_silent))
+        (p->closed_ms != 0 || p->fell_silent)) {
         node_peer_judge_dead(p, "new_incarnation");
+        if (l->purpose == NODE_DATA)
+            renew_control_links(p);
+    }
     if (former != h->incarnation) /* the grace timer was for the peer's former process */
         kb_timer_cancel(p->grace);
     p->incarnation = h->incarnation;
