@@ -40,7 +40,7 @@ struct broker {
     uint64_t incarnation;
     uint64_t unfenced_epoch; /* the newest it was unfenced under */
     struct directories directories;
-    uint32_t went_back; /* directories of its registration, as a mask */
+    uint32_t went_back;        /* directories of its registration, as a mask */
     struct directories failed; /* by its registration's record, which also has absent ones */
     bool known, single, other_directory;
     bool returns;              /* registered, and not unfenced since */
@@ -194,7 +194,8 @@ void sim_return_check_registered(struct sim_return_check *c, const Kc__BrokerRec
     for (size_t i = 0; i < r->n_directories && i < r->n_directory_ids && i < DIRECTORIES_MAX; i++) {
         if (!r->directories[i]->failed || r->directory_ids[i].len != sizeof(b->directory))
             continue;
-        memcpy(b->failed.list[b->failed.count++].id, r->directory_ids[i].data, sizeof(b->directory));
+        memcpy(b->failed.list[b->failed.count++].id, r->directory_ids[i].data,
+               sizeof(b->directory));
         sim_return_check_failed(c, r->broker_id, r->directory_ids[i].data);
     }
     b->went_back = a != NULL ? find_went_back(b, a) : 0;
@@ -259,7 +260,9 @@ static bool is_assigned_offline(struct sim_return_check *c, int32_t id,
     const struct directory *d = a != NULL && p->directories != NULL
                                     ? directory_of(&a->directories, p->directories[id])
                                     : NULL;
-    return (d != NULL && d->offline) || (p->directories != NULL && directory_of(&c->brokers[id].failed, p->directories[id]) != NULL);
+    return (d != NULL && d->offline) ||
+           (p->directories != NULL &&
+            directory_of(&c->brokers[id].failed, p->directories[id]) != NULL);
 }
 
 static void check_replica(struct sim_return_check *c, int32_t id,
