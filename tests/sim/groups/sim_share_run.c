@@ -54,8 +54,7 @@ void sim_shares_configure(struct node_config *config)
     /* A replaced coordinator may still respond for as long as a broker's session lasts, while its
      * successor's session for that member already runs. The broker's session is added, so that
      * members can rely on the rest. */
-    if (config->times.broker_session > SIM_SHORT_SESSION_MS)
-        config->share_session_ms += config->times.broker_session;
+    config->share_session_ms += config->times.broker_session;
     config->share_heartbeat_ms = SIM_SHARE_HEARTBEAT_MS;
     config->share_lock_ms = SIM_SHARE_LOCK_MS;
     config->share_delivery_limit = SIM_SHARE_DELIVERY_LIMIT;
