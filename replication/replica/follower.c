@@ -154,10 +154,8 @@ void rep_rewind(struct rep *r, struct rep_effects *fx)
  */
 static bool is_compacted_beyond(const struct rep *r, int64_t offset)
 {
-    /* Compaction covers only committed records, which only an unclean election can lose. */
-    return is_unconfirmed_since(r, r->image.last_unclean_epoch) &&
-           r->view.compacted_beyond != NULL && r->view.compacted_beyond(r->view.arg, offset) &&
-           !KB_MUTANT("compacted-loser-truncates");
+    return rep_may_hold_lost_records(r) && r->view.compacted_beyond != NULL &&
+           r->view.compacted_beyond(r->view.arg, offset) && !KB_MUTANT("compacted-loser-truncates");
 }
 
 /* Where the logs part, as far as this answer tells (KIP-101, KIP-279). */

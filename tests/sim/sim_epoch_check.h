@@ -31,7 +31,9 @@ struct sim_replica_view {
     bool waits_on;      /* an append of a former epoch still waits to be acknowledged */
     int32_t leader_epoch, partition_epoch;
     int64_t start, end, high_watermark;
-    int64_t purged_below;                 /* tombstones and markers (2.11) */
+    int64_t purged_below;           /* tombstones and markers (2.11) */
+    int32_t compacted_bypass_epoch; /* of the last election without the last leader (4.18); 0 unless
+                                       compacted */
     const struct sim_epoch_entry *epochs; /* of its log, borrowed for the call */
     size_t epoch_count;
 };

@@ -115,6 +115,10 @@ static inline void take_view(const struct node_partition *p, struct sim_replica_
     ret->start = log_start_offset(parts.log);
     ret->end = log_end_offset(parts.log);
     ret->purged_below = r->purged_below;
+    ret->compacted_bypass_epoch = r->image.last_bypass_epoch > 0 &&
+                                          node_partition_may_be_compacted(p)
+                                      ? r->image.last_bypass_epoch
+                                      : 0;
     ret->epochs = (const struct sim_epoch_entry *)parts.log->epochs.entries;
     ret->epoch_count = parts.log->epochs.count;
 }

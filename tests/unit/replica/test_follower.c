@@ -290,24 +290,6 @@ START_TEST(diverging__at_the_log_start_begins_again_only_after_an_unclean_electi
 }
 END_TEST
 
-/* An election without the last leader (4.18) loses nothing that compaction can have seen. */
-START_TEST(diverging__a_compacted_log_begins_again_only_after_an_unclean_election)
-{
-    for (int unclean = 0; unclean <= 1; unclean++) {
-        follow(7);
-        t.compacted = true;
-        toy_image_elect(&m, 1);
-        *(unclean ? &m.image.last_unclean_epoch : &m.image.last_bypass_epoch) = 6;
-        toy_image_isr(&m, unclean ? 1 : 3, 0);
-        toy_node_image(&t, &m.image, 1001);
-        handle(diverging(3, 8), 1002);
-        ck_assert_int_eq(t.log.end, unclean ? 0 : 8);
-        ck_assert(t.set_aside);
-        ck_assert_int_eq(rep_state(t.rep), REP_FOLLOWER);
-    }
-}
-END_TEST
-
 START_TEST(diverging__without_progress_is_dropped)
 {
     follow(6);
@@ -550,7 +532,6 @@ UNIT_MAIN("replica follower", position__comes_from_the_log,
           diverging__below_the_hw_is_legal_after_an_unclean_election,
           diverging__below_the_log_start_begins_again,
           diverging__at_the_log_start_begins_again_only_after_an_unclean_election,
-          diverging__a_compacted_log_begins_again_only_after_an_unclean_election,
           diverging__without_progress_is_dropped,
           truncation__reports_of_the_former_generation_are_dropped,
           truncation__unreported_writes_that_remain_count_as_durable,

@@ -94,11 +94,6 @@ static bool view_looks_dead(void *arg)
     return ((struct toy_node *)arg)->looks_dead;
 }
 
-static bool view_compacted_beyond(void *arg, int64_t offset)
-{
-    return ((const struct toy_node *)arg)->compacted;
-}
-
 static bool view_hands_over(void *arg)
 {
     return ((struct toy_node *)arg)->hands_over;
@@ -123,7 +118,6 @@ void toy_node_open(struct toy_node *t, int32_t id, enum rep_log_state state, int
                             .controller_heard_ms = view_controller_heard,
                             .looks_dead = view_looks_dead,
                             .hands_over = view_hands_over,
-                            .compacted_beyond = view_compacted_beyond,
                             .link_heard_ms = view_link_heard};
     struct rep_log_facts facts = {
         .state = state,

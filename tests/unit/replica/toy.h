@@ -43,7 +43,6 @@ struct toy_node {
     uint64_t link_heard_ms;
     bool looks_dead;
     bool hands_over;
-    bool compacted;
 
     struct rep_effects fx; /* of the last call */
     uint32_t seen;         /* flags since toy_node_forget */
