@@ -27,6 +27,7 @@ struct record {
     uint32_t key;     /* a hash */
     uint32_t holders; /* nodes that have had it durably */
     bool committed;
+    bool exposed; /* it existed at an unclean election, so rule 2.17 protects it */
 };
 
 struct sim_unclean_check {
@@ -118,7 +119,7 @@ static void look_at(struct sim_unclean_check *c, uint32_t node)
     /* A node may truncate what is not committed, although an unclean election commits it later. */
     size_t cursor = 0;
     for (struct record *r; (r = kb_map_next(&c->records, &cursor, NULL)) != NULL;)
-        r->holders &= r->committed ? UINT32_MAX : ~(1U << node);
+        r->holders &= r->committed || r->exposed ? UINT32_MAX : ~(1U << node);
     for (size_t i = 0; i < log->count; i++) {
         const struct sim_log_batch *b = &log->batches[i];
         struct record *r = kb_map_get(&c->records, id_of(b->epoch, b->first));
@@ -167,6 +168,9 @@ void sim_unclean_check_record(struct sim_unclean_check *c, const struct sim_elec
     if (!e->unclean)
         return;
     sim_world_note(c->world, "unclean election of node %d", e->leader);
+    size_t cursor = 0;
+    for (struct record *r; (r = kb_map_next(&c->records, &cursor, NULL)) != NULL;)
+        r->exposed = true;
     uint32_t winner = (uint32_t)e->leader - 1;
     if (waited_us >= SURVEY_WAIT_US || !is_judged(c, winner))
         return;
