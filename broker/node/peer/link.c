@@ -289,9 +289,8 @@ static bool has_returned(const struct node_peer *p)
 {
     const struct node_link *l = p->accepted[NODE_CONTROL];
     const struct meta_broker *b = meta_image_broker(p->node->image, p->id);
-    return node_hint_is_pending(p) ||
-           (l != NULL && p->closed_ms != 0 && l->opened_ms > p->closed_ms && !is_silent(l) &&
-            (b == NULL || b->incarnation != l->peer_incarnation));
+    return node_hint_is_pending(p) || (l != NULL && l->opened_ms > p->closed_ms && !is_silent(l) &&
+                                       (b == NULL || b->incarnation != l->peer_incarnation));
 }
 
 /* Our own control link closed: the only evidence there is (rule 7.2). */
@@ -326,7 +325,7 @@ void node_peer_drop_voter(struct node_peer *p)
     node_route_forget(p, NODE_CONTROL);
     /* Without another dial, this evidence would never be corrected (rule 7.2). Raft may
      * already take the peer for dead, and only a new control link changes that. */
-    if (p->closed_ms != 0 && p->accepted[NODE_CONTROL] != NULL)
+    if ((p->closed_ms != 0 || p->fell_silent) && p->accepted[NODE_CONTROL] != NULL)
         link_close(p->accepted[NODE_CONTROL]);
     p->closed_ms = 0;
     p->accepting = p->fell_silent = false;
