@@ -39,7 +39,7 @@ kw_lib = static_library('kw',
     'call.c', 'codec_read.c', 'codec_write.c', 'compress.c',
     'decompress.c', 'dump.c', 'error.c', 'header.c', 'names.c', 'record_source.c', 'records.c',
     'workarounds.c'),
-  kw_generated[0], objects: kw_messages_lib.extract_all_objects(recursive: false),
+  kw_generated[0], link_with: kw_messages_lib,
   include_directories: root_inc, dependencies: [kb_dep, zstd_dep, lz4_dep, zlib_dep, snappy_dep],
   implicit_include_directories: false)
 kw_dep = declare_dependency(link_with: kw_lib, sources: kw_generated[0],
