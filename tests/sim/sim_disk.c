@@ -673,6 +673,9 @@ int sim_inode_sync(struct sim_disk *d, struct sim_inode *i)
     d->syncs++;
     if (sim_inode_write_back(d, i) < 0)
         return -KB_EIO;
+    if (i->dirty.from <= i->lost.from &&
+        i->lost.to <= i->dirty.to) /* a replay has written them again */
+        i->lost = (struct sim_range){0};
     sim_inode_make_durable(i);
     if (i->journaled.size > 0 && i->lost.from >= i->lost.to) {
         i->journaled.size = 0;
