@@ -179,12 +179,20 @@ struct sim_checks {
     void *on_election_arg;
     struct sim_check check[SIM_CHECK_MAX_];
     bool unclean_asked; /* somebody asks for unclean elections by name */
+    /* The offsets of some partition that an operator has last given up (sim_repair_accept_tails).
+     */
+    int64_t given_up_from, given_up_to;
     /* The operator is asking for an unclean election in every partition that has no leader. */
     bool electing_all;
     /* Told of each failure; NULL = nobody. */
     void (*on_failure)(void *arg, enum sim_check_id id, const char *text);
     void *arg;
 };
+
+static inline bool sim_is_given_up(const struct sim_checks *c, int64_t offset)
+{
+    return c->given_up_from <= offset && offset < c->given_up_to;
+}
 
 const char *sim_check_name(enum sim_check_id id);
 /* Count one look; with ok false also a failure, told by the format. Returns ok. */

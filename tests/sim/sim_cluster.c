@@ -418,11 +418,6 @@ static uint64_t now_us(void *arg)
     return sim_world_now_us(((struct sim_cluster *)arg)->world);
 }
 
-static bool is_given_up(void *arg, int64_t offset)
-{
-    return sim_repair_accept_covers(((struct sim_cluster *)arg)->accept, offset);
-}
-
 static uint64_t log_bytes(void *arg, uint32_t partition, int64_t offset)
 {
     return sim_replica_check_bytes(((struct sim_cluster *)arg)->replicas, partition, offset);
@@ -490,7 +485,6 @@ struct sim_cluster *sim_cluster_new(struct sim_world *w, const struct sim_cluste
     c->raft = sim_raft_check_new(&ro);
     c->epochs = sim_epoch_check_new(options->checks, options->nodes, po.partitions);
     po.epochs = c->epochs;
-    po.is_given_up = is_given_up;
     c->replicas = sim_replica_check_new(&po);
     c->wire = sim_wire_check_new(options->checks, sim_raft_check_metadata(c->raft));
     struct sim_peer_options eo = {.checks = options->checks,

@@ -254,7 +254,7 @@ static void check_all_led(struct sim_cluster *c)
 
 void sim_cluster_accept_tails(struct sim_cluster *c)
 {
-    sim_repair_accept_tails(c->accept, c);
+    sim_repair_accept_tails(c->accept, c, c->options.checks);
 }
 
 /* R14 and P21, once the faults are over. */

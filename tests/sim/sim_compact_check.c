@@ -276,7 +276,8 @@ void sim_compact_check_end(struct sim_compact_check *c, int64_t now_ms)
     for (size_t o = 0; o < c->count && (int64_t)o < c->bound; o++) {
         if (!c->originals[o].known)
             continue;
-        newest[c->originals[o].key] = (int64_t)o;
+        if (!sim_is_given_up(c->checks, (int64_t)o))
+            newest[c->originals[o].key] = (int64_t)o;
         below++;
         tombstones += c->originals[o].tombstone;
     }

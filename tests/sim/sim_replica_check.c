@@ -131,8 +131,7 @@ static void know(struct sim_replica_check *c, uint32_t node, uint32_t partition,
         (void)kb_map_put(&c->known, key, k);
         return;
     }
-    if (b->record_count == 0 && c->options.is_given_up != NULL &&
-        c->options.is_given_up(c->options.arg, b->first))
+    if (b->record_count == 0 && sim_is_given_up(c->options.checks, b->first))
         k->crc = b->crc;
     sim_check(c->options.checks, SIM_CHECK_P2, k->crc == b->crc || is_compacted(c, partition),
               "partition %u epoch %d offset %lld: node %u holds other bytes than node %u",

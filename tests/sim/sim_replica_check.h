@@ -23,8 +23,6 @@ struct sim_replica_options {
     void (*dir_of)(void *arg, uint32_t partition, char *text);
     /* The node's disk that has this directory, if any has. */
     struct sim_disk *(*disk_of)(void *arg, uint32_t node, const char *dir);
-    /* Whether an operator has just replaced this offset by an empty batch (rule 2.16); or NULL. */
-    bool (*is_given_up)(void *arg, int64_t offset);
     void *arg;
     uint32_t min_insync;            /* durable copies of an acks=all record */
     struct sim_epoch_check *epochs; /* borrowed; is told of batches (P8); may be NULL */

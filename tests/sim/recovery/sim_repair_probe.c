@@ -128,7 +128,8 @@ static bool blocks_followers(const struct node_partition *p)
            node_repair_obstacle(p) == NODE_REPAIR_NO_COPY;
 }
 
-void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster)
+void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster,
+                             struct sim_checks *checks)
 {
     for (uint32_t i = 0; i < sim_cluster_nodes(cluster); i++) {
         if (!sim_cluster_is_running(cluster, i) || sim_env_is_frozen(sim_cluster_env(cluster, i)))
@@ -139,11 +140,8 @@ void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cl
                 accept_first(a, cluster, i, p);
         }
     }
-}
-
-bool sim_repair_accept_covers(const struct sim_repair_accept *a, int64_t offset)
-{
-    return a->loss.from <= offset && offset < a->loss.to;
+    checks->given_up_from = a->loss.from;
+    checks->given_up_to = a->loss.to;
 }
 
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a)

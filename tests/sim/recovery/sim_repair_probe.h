@@ -28,10 +28,10 @@ void sim_repair_accept_start(struct sim_repair_accept *a, struct sim_cluster *cl
                              uint32_t node, const char *topic);
 /* Give up a range above a leader's high watermark, if no replica has it and the leader is alone in
  * its ISR. Only an operator can end that (rules 2.16 and 4.5). It excuses no acknowledged record.
+ * The checkers learn the range.
  */
-void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster);
-/* Whether the offset lies in the range of the latest command. */
-bool sim_repair_accept_covers(const struct sim_repair_accept *a, int64_t offset);
+void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cluster,
+                             struct sim_checks *checks);
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a);
 uint64_t sim_repair_accept_count(const struct sim_repair_accept *a); /* successful commands */
 
