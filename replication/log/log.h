@@ -102,10 +102,10 @@ struct log_options {
     bool producers;                      /* keep idempotent producer state (not for the Raft log) */
     bool keep_ranges; /* recovery and truncation continue past corruption (ranges.h) */
     /* log_open only: what the data directory's checkpoints say. */
-    bool clean;         /* the clean marker was there: indexes and ends are trusted */
-    bool remember_cut;  /* a cut that recovery makes is known to later starts, too … */
-    bool must_remember; /* … or else nothing is cut: -KB_ENOSPC where a full disk has no room for
-                           that. Otherwise later starts do not know then. */
+    bool clean;           /* the clean marker was there: indexes and ends are trusted */
+    bool remember_cut;    /* a cut that recovery makes is known to later starts, too … */
+    bool must_remember;   /* … or else nothing is cut: -KB_ENOSPC where a full disk has no room for
+                             that. Otherwise later starts do not know then. */
     int64_t durable_mark; /* F of rule 8.2; 0 = unknown */
     int64_t start_offset; /* checkpoint; the log's is never below the first segment. 0 = none */
     /* log_create only. */
@@ -134,9 +134,10 @@ struct log_found {
     int64_t end_offset;   /* also the durable end: recovery has synced */
     int64_t damaged_from; /* first offset lost; -1 unless LOG_DAMAGED (then also end_offset) */
     int32_t last_epoch;   /* of the last batch, or assigned; -1 when empty */
-    /* Base of the last batch, when that alone is of last_epoch and no epoch file confirms it,
-     * because it lies above the mark, or that file or partition.metadata is lost. 0: otherwise. */
-    int64_t lone_from;
+    /* The last batch alone is of last_epoch, and no epoch file confirms it, because it lies above
+     * the mark, or that file or partition.metadata is lost. */
+    bool lone;
+    int64_t lone_from;       /* that batch's base offset, else 0 */
     struct kb_uuid topic_id; /* of partition.metadata; zero when it has none */
 };
 /* result 0: *found is valid until it returns. Negative: the directory cannot be read (-KB_EIO …);

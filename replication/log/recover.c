@@ -416,6 +416,7 @@ static int recover_newest_whole(struct recover_try *t, struct kb_fd *fd, struct 
     /* Below known_below the epoch file confirms the epoch, unless that file is lost. */
     bool lone = s->run_batches == 1 && (s->run_from >= s->known_below || t->epochs_bad) && n > 0 &&
                 t->rc->epochs.entries[n - 1].start_offset == s->run_from;
+    t->rc->found.lone = lone;
     t->rc->found.lone_from = lone ? s->run_from : 0;
     if (r == 0 && s->known_bad)
         r = RECOVER_NO_TABLE;
@@ -547,6 +548,7 @@ static int recover_once(struct recover_try *t)
     rc->segment_count = 0;
     rc->ranges.count = 0;
     rc->gaps = (struct log_replay_gaps){0};
+    rc->found.lone = false;
     rc->found.lone_from = 0;
     rc->found.state = LOG_WHOLE;
     t->epoch = -1;

@@ -263,11 +263,11 @@ void rep_set_broker_epoch(struct rep *r, int64_t broker_epoch)
 static bool judge_lone_epoch(struct rep *r, uint64_t now_ms, struct rep_effects *fx)
 {
     int64_t from = r->lone_from;
-    if (from <= 0 || !r->log_open || !r->has_image || r->backwards || r->broker_epoch < 0 ||
+    if (from < 0 || !r->log_open || !r->has_image || r->backwards || r->broker_epoch < 0 ||
         r->opened_epoch <= r->image.leader_epoch ||
         (r->log_state != REP_LOG_WHOLE && r->log_state != REP_LOG_CUT))
         return false;
-    r->lone_from = 0;
+    r->lone_from = -1;
     r->opened_epoch = -1;
     rep_become_damaged(r, from, now_ms, fx);
     return true;

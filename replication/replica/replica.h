@@ -124,7 +124,7 @@ struct rep_log_facts {
     int64_t high_watermark; /* checkpoint; clamped to [log_start, log_end] (3.4) */
     int32_t last_epoch;     /* highest epoch in the epoch table; -1 = none */
     /* Base of the log's last batch, when that alone is of last_epoch and nothing proves it: the
-     * epoch file does not know it yet, or a bit has turned (1.8). <= 0 = otherwise. */
+     * epoch file does not know it yet, or a bit has turned (1.8). Otherwise -1. */
     int64_t lone_from;
     int64_t purged_below; /* checkpoint of rep_purged_below; <= 0 = none */
     bool end_hidden;      /* a corrupt range may hide committed records behind log_end (4.4) */

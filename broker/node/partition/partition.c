@@ -283,7 +283,7 @@ void node_partition_opened(struct node_partition *p)
         .durable = log_durable_offset(p->log),
         .high_watermark = hw < 0 ? 0 : hw,
         .last_epoch = log_last_epoch(p->log),
-        .lone_from = p->lone_from,
+        .lone_from = p->lone ? p->lone_from : -1,
         .purged_below = settle_purge_offset(p),
         .end_hidden = p->log_state == LOG_CUT &&
                       log_range_at(p->log, log_end_offset(p->log) - 1, NULL),
@@ -345,6 +345,7 @@ static void on_recovered(struct log *log, void *user, int result, const struct l
     p->log_state = found->state;
     p->reported_end = found->end_offset;
     p->reported_epoch = found->last_epoch;
+    p->lone = found->lone;
     p->lone_from = found->lone_from;
     if (found->state == LOG_MISSING) {
         p->log = log_free(log);

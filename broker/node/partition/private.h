@@ -25,7 +25,8 @@ struct node_partition {
     enum log_state log_state; /* what recovery found */
     int64_t reported_end;     /* found end and epoch */
     int32_t reported_epoch;
-    int64_t lone_from; /* as recovery found it; 0 for a log that this life made */
+    bool lone; /* as recovery found it; false for a log that this life made */
+    int64_t lone_from;
     struct log_dir_log *dir_log;
     bool leaving;   /* the topic is gone, or the replica has moved away */
     bool hidden;    /* no lookup finds it: its directory has failed, or is no longer its own */

@@ -118,13 +118,13 @@ START_TEST(image__log_ahead_of_metadata_takes_no_part)
 END_TEST
 
 /* One batch at the end, of an epoch that nobody else knows of: a turned bit, fetched anew. */
-START_TEST(image__lone_epoch_ahead_of_metadata_is_damage)
+static void open_with_lone_epoch(int64_t end, int64_t hw)
 { /* 1.8, 2.8 */
-    start(2, 6, 10, 7);
+    start(2, 6, end, hw);
     toy_node_free(&t);
-    t.lone_from = 9;
-    toy_node_open(&t, 2, REP_LOG_WHOLE, 7, 1);
-    t.lone_from = 0;
+    t.lone = true;
+    toy_node_open(&t, 2, REP_LOG_WHOLE, hw, 1);
+    t.lone = false;
     /* Before it is registered its image may be an old one. */
     toy_node_image(&t, &m.image, 1000);
     ck_assert_int_eq(rep_state(t.rep), REP_HALTED);
@@ -137,6 +137,13 @@ START_TEST(image__lone_epoch_ahead_of_metadata_is_damage)
     toy_node_image(&t, &m.image, 1001);
     ck_assert_int_eq(rep_state(t.rep), REP_FOLLOWER);
     ck_assert_int_eq(standing(), REP_REPORT_NONE);
+}
+
+START_TEST(image__lone_epoch_ahead_of_metadata_is_damage)
+{
+    open_with_lone_epoch(10, 7);
+    toy_node_free(&t);
+    open_with_lone_epoch(1, 1); /* the batch at offset 0 */
 }
 END_TEST
 
