@@ -130,8 +130,7 @@ static bool is_batch_up_to(struct kb_fs *fs, struct kb_fd *fd, uint64_t position
            log_head_parse(bytes, sizeof(bytes), &h) && h.base_offset <= offset;
 }
 
-/* The position where the search begins, as the indexes say (a closed segment's own files). The
- * entry is one with an earlier time: a corrupt one could name a later batch with the same time. */
+/* The position where the search begins, as the indexes say (a closed segment's own files). */
 static uint64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_segment *g,
                          struct time_search *s)
 {
@@ -142,7 +141,7 @@ static uint64_t begin_at(struct kb_fs *fs, struct kb_fd *fd, const struct time_s
     if (!g->active) {
         char *times = log_segment_path(g->dir, g->base_offset, ".timeindex");
         char *offsets = log_segment_path(g->dir, g->base_offset, ".index");
-        entry = log_index_file_lookup_time(fs, times, s->at_least - 1);
+        entry = log_index_file_lookup_time(fs, times, s->at_least);
         position = log_index_file_lookup(fs, offsets, entry.relative_offset);
         if (from_offset > g->base_offset)
             from_position = log_index_file_lookup(fs, offsets,
@@ -308,7 +307,7 @@ static void note_segment(struct log *log, struct log_time_op *op, size_t i)
     int64_t timestamp = op->timestamp == LOG_TIME_MAX ? s->max_timestamp : op->timestamp;
     g->entry.timestamp = -1;
     if (g->active && log->index_valid) {
-        g->entry = log_index_lookup_time(&log->index, timestamp - 1);
+        g->entry = log_index_lookup_time(&log->index, timestamp);
         g->position = log_index_lookup(&log->index, g->entry.relative_offset);
         g->from_position = position_of(&log->index, g, op->from_offset);
     }

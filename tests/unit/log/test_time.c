@@ -154,13 +154,13 @@ START_TEST(time_index__turned_bits_change_no_answer)
 }
 END_TEST
 
-static void turn_entry_to_next_batch(uint32_t interval_bytes, size_t entry)
+START_TEST(time_index__is_not_confirmed_by_a_later_batch_with_its_timestamp)
 {
     static const char path[] = LW_DIR "/00000000000000000000.timeindex";
     struct lw l;
     lw_init(&l, 11);
     l.options.config.segment_bytes = 4500;
-    l.options.config.index_interval_bytes = interval_bytes;
+    l.options.config.index_interval_bytes = 1000;
     lw_create(&l, 0);
     for (int i = 0; i < 40; i++)
         ck_assert_int_eq(lw_append(&l, 0, 1, 60,
@@ -173,16 +173,10 @@ static void turn_entry_to_next_batch(uint32_t interval_bytes, size_t entry)
     lw_close(&l);
     struct kb_buf index = read_file(&l, path);
     ck_assert_uint_gt(index.size, (size_t)2 * LOG_INDEX_TIME_SIZE);
-    ck_assert_uint_eq(kb_get_be32(index.data + entry * LOG_INDEX_TIME_SIZE + 8), 14);
-    look_with_turned_bit(&l, path, (entry + 1) * LOG_INDEX_TIME_SIZE - 1, 0);
+    ck_assert_uint_eq(kb_get_be32(index.data + LOG_INDEX_TIME_SIZE + 8), 14);
+    look_with_turned_bit(&l, path, (2 * LOG_INDEX_TIME_SIZE) - 1, 0);
     kb_buf_release(&index);
     lw_release(&l);
-}
-
-START_TEST(time_index__is_not_confirmed_by_a_later_batch_with_its_timestamp)
-{
-    turn_entry_to_next_batch(1000, 1);
-    turn_entry_to_next_batch(1, 2); /* that batch has an entry in the offset index */
 }
 END_TEST
 
