@@ -26,11 +26,12 @@ void node_link_send_hello(struct node_link *l, const char *refusal)
     node_link_send(l, &h.message, NULL);
 }
 
-/* Whether this node's own control link shows that the process runs. */
-static bool is_heard(const struct node_peer *p, uint64_t incarnation)
+/* Whether this node's own control link hears the peer, so that a hello on this other link is no
+ * evidence. */
+static bool is_heard_beside(const struct node_peer *p, const struct node_link *other)
 {
     const struct node_link *l = p->dialled[NODE_CONTROL];
-    return l != nullptr && l->state == NODE_LINK_OPEN && l->peer_incarnation == incarnation &&
+    return l != nullptr && l != other && l->state == NODE_LINK_OPEN &&
            node_now(p->node) - l->heard_ms < node_silence_ms(p->node);
 }
 
@@ -68,7 +69,7 @@ static void peer_learn(struct node_peer *p, struct node_link *l, const Kvorum__P
     (void)snprintf(p->console_url, sizeof(p->console_url), "%s",
                    h->console_url != NULL ? h->console_url : "");
     p->blank = h->cluster_id == NULL;
-    if (former != 0 && former != h->incarnation && !p->dead && !is_heard(p, former) &&
+    if (former != 0 && former != h->incarnation && !p->dead && !is_heard_beside(p, l) &&
         (p->closed_ms != 0 || p->fell_silent)) {
         node_peer_judge_dead(p, "new_incarnation");
         if (l->purpose == NODE_DATA)

@@ -325,7 +325,10 @@ void node_peer_drop_voter(struct node_peer *p)
     node_route_forget(p, NODE_CONTROL);
     /* Without another dial, this evidence would never be corrected (rule 7.2). Raft may
      * already take the peer for dead, and only a new control link changes that. */
-    if ((p->closed_ms != 0 || p->fell_silent) && p->accepted[NODE_CONTROL] != NULL)
+    const struct node_link *own = p->dialled[NODE_CONTROL];
+    bool lost = p->closed_ms != 0 ||
+                (p->fell_silent && (own == NULL || own->state != NODE_LINK_OPEN));
+    if (lost && p->accepted[NODE_CONTROL] != NULL)
         link_close(p->accepted[NODE_CONTROL]);
     p->closed_ms = 0;
     p->accepting = p->fell_silent = false;
