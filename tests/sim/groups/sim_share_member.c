@@ -15,6 +15,7 @@ struct sim_share_member {
     uint64_t sent_us;
     int32_t coordinator; /* of the request in flight */
     uint64_t alive_us;   /* no coordinator may expire it before this */
+    int32_t alive_at;    /* the coordinator that said so */
 };
 
 /* With a new id, a delayed request cannot affect the new membership. */
@@ -24,6 +25,7 @@ static void rejoin(struct sim_share_member *m)
     m->epoch = 0;
     m->full = true;
     m->assigned = 0;
+    m->alive_at = -1;
 }
 
 static void take_assignment(struct sim_share_member *m,
@@ -52,12 +54,16 @@ static void on_response(void *arg, const void *response)
                   "the epoch of %s goes from %d to %d", m->id, m->epoch, rs->member_epoch);
         m->epoch = rs->member_epoch;
         m->alive_us = m->sent_us + SESSION_US;
+        m->alive_at = m->coordinator;
         if (rs->assignment != NULL)
             take_assignment(m, rs->assignment);
         kb_timer_arm(m->timer, stalls ? sim_share_draw(m->x, 0, 2 * SIM_SHARE_SESSION_MS)
                                       : (uint64_t)rs->heartbeat_interval_ms);
     } else if (error == KW_UNKNOWN_MEMBER_ID || error == KW_GROUP_ID_NOT_FOUND) {
-        sim_check(m->x->checks, SIM_CHECK_S6, sim_world_now_us(m->x->world) >= m->alive_us,
+        /* Only a successor may use what sim_shares_configure has added to the session. */
+        uint64_t added_us = m->alive_at == m->coordinator ? SIM_SHORT_SESSION_MS * 1000ULL : 0;
+        sim_check(m->x->checks, SIM_CHECK_S6,
+                  sim_world_now_us(m->x->world) >= m->alive_us + added_us,
                   "broker %d does not know %s within its session", m->coordinator, m->id);
         rejoin(m);
     } else if (error == KW_FENCED_MEMBER_EPOCH) {
