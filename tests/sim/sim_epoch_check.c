@@ -312,7 +312,7 @@ static void step_follower(struct sim_epoch_check *c, uint32_t node, uint32_t par
                   before->end < told->purged_below;
     bool empty = before->open && before->start == before->end;
     /* 2.17: a compacted log with a tail that such an election has lost is set aside whole. */
-    bool bypassed = view->start == view->end && before->end > before->high_watermark &&
+    bool bypassed = view->high_watermark == 0 && before->end > before->high_watermark &&
                     before->compacted_bypass_epoch > 0 &&
                     epoch_at(&r->epochs, before->end - 1) < before->compacted_bypass_epoch;
     bool excused = (r->excused || before->damaged || empty || missed || bypassed) && !view->member;
