@@ -354,7 +354,9 @@ static int64_t durable_start(struct sim_cluster *c, uint32_t node, uint32_t part
     memcpy(text, v.data, v.size);
     text[v.size] = '\0';
     const char *line = strstr(text, name);
-    int64_t told = line != NULL ? strtoll(line + strlen(name), NULL, 10) : 0;
+    /* Without an entry, a start takes the offset from the log's own file. */
+    int64_t told = line != NULL ? strtoll(line + strlen(name), NULL, 10)
+                                : copied_start(c, node, dir);
     return told > start ? told : start;
 }
 
