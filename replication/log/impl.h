@@ -306,7 +306,7 @@ void log_job_prepare(struct log *log, struct log_job *j,
                      int (*run)(struct kb_job *job, struct kb_fs *fs),
                      void (*finish)(struct log *, struct log_job *, int),
                      void (*release)(struct log_work *));
-#define LOG_JOB_OF(job_ptr) ((struct log_job *)((char *)(job_ptr) - offsetof(struct log_job, job)))
+#define LOG_JOB_OF(job_ptr) ((struct log_job *)((char *)(job_ptr)-offsetof(struct log_job, job)))
 
 struct log_step *log_step_new(void (*start)(struct log *, struct log_step *), bool quiet,
                               log_done_fn *fn, void *user);

@@ -102,10 +102,10 @@ struct log_options {
     bool producers;                      /* keep idempotent producer state (not for the Raft log) */
     bool keep_ranges; /* recovery and truncation continue past corruption (ranges.h) */
     /* log_open only: what the data directory's checkpoints say. */
-    bool clean;           /* the clean marker was there: indexes and ends are trusted */
-    bool remember_cut;    /* a cut that recovery makes is known to later starts, too … */
-    bool must_remember;   /* … or else nothing is cut: -KB_ENOSPC where a full disk has no room for
-                             that. Otherwise later starts do not know then. */
+    bool clean;         /* the clean marker was there: indexes and ends are trusted */
+    bool remember_cut;  /* a cut that recovery makes is known to later starts, too … */
+    bool must_remember; /* … or else nothing is cut: -KB_ENOSPC where a full disk has no room for
+                           that. Otherwise later starts do not know then. */
     int64_t durable_mark; /* F of rule 8.2; 0 = unknown */
     int64_t start_offset; /* checkpoint; the log's is never below the first segment. 0 = none */
     /* log_create only. */

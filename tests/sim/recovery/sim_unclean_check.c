@@ -27,7 +27,7 @@ struct record {
     uint32_t key;     /* a hash */
     uint32_t holders; /* nodes that have had it durably */
     bool committed;
-    bool exposed; /* it existed at an unclean election, so rule 2.17 protects it */
+    bool exposed; /* to an unclean election, so that rule 2.17 protects the record */
 };
 
 struct sim_unclean_check {
