@@ -24,7 +24,7 @@ def start_all_but_the_last_leader(cluster):
             if number == ALONE:
                 cluster.broker(3).kill(signal.SIGTERM)
                 wait_isr(cluster.broker(2), "orders", [2])
-            assert client.produce("orders", 0, wire.batch([record.encode()]), acks=1)[0] == wire.NONE
+            assert client.produce("orders", 0, wire.batch([record.encode()]), acks=-1 if number < ALONE else 1)[0] == wire.NONE
     for node in [cluster.broker(1), cluster.broker(2), *cluster.controllers]:
         if node.alive():
             node.kill(signal.SIGTERM)
