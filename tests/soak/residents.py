@@ -6,7 +6,7 @@ import time
 import traceback
 
 import contract
-from compare import records
+from compare import bounds, records
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from load import expect, wait_until
 from transform import retry
@@ -28,8 +28,16 @@ def connection(cluster):
 
 
 def read_all(cluster, topic):
-    found = records(cluster, [(topic, index) for index in range(PARTITIONS)])
-    return {(index, r.offset): r for (_, index), some in found.items() for r in some}
+    partitions = [(topic, index) for index in range(PARTITIONS)]
+    while True:
+        starts = [bounds(cluster, partition)[0] for partition in partitions]
+        try:
+            return {(index, r.offset): r for (_, index), some in records(cluster, partitions).items() for r in some}
+        except AssertionError as error:
+            # Retention may delete the first segment under the reader. No other cause excuses an offset that is out of range.
+            if "_AUTO_OFFSET_RESET" not in str(error) or starts == [bounds(cluster, partition)[0] for partition in partitions]:
+                raise
+            say(f"retention overtook the reader of {topic}: {error}")
 
 
 class Loop(threading.Thread):
