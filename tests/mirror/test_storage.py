@@ -68,20 +68,23 @@ def test_a_copy_is_tiered_like_its_source(new_tiered):
 @pytest.mark.parametrize(("nodes", "layout"), [(1, "combined-plaintext"), pytest.param(3, "separate-mtls", marks=pytest.mark.long)])
 def test_the_history_is_larger_than_the_disk(bench, new_cluster, new_tiered, tmp_path, nodes, layout):
     """Only the last broker has a small disk. Of three, it follows the others in some partitions."""
+    # A follower still stores two fetches of 4 MiB from each paused leader. They must fit into the 11 % that copies leave free.
+    disk_mb, batches = (64, 300) if nodes == 1 else (256, 1200)
+
     def settings(node):
         if node.id == nodes:
-            node.dir = bench.volume("standby", 64).path
+            node.dir = bench.volume("standby", disk_mb).path
         return bucket
     bucket = tiering(tmp_path) | {"kvorum.reserve.bytes": 1 << 20}
     source, target = new_tiered(), new_cluster(nodes, settings, layout)
     admin_of(source)("topic", "create", "orders", "-c", "remote.storage.enable=true", "-c", "local.retention.ms=3600000")
     batch = wire.batch([b"x" * 500_000])
     with source.broker(1).connect() as client:
-        for i in range(300):
+        for i in range(batches):
             wait_until("a batch is written", lambda i=i: client.produce("orders", i % nodes, batch)[0] == 0)
     mirror = Mirror(target, source.bootstrap())
     mirror.create("--force")  # the source's local part does not fit either
-    mirror.wait_copied({"orders": 300})
+    mirror.wait_copied({"orders": batches})
     mirror("verify")
     assert "event=copies_wait" in target.broker(nodes).read_log()
     assert "event=disk_full" not in target.broker(nodes).read_log()
