@@ -205,7 +205,10 @@ static void take_partition(struct sim_tier_watch *w, const struct meta_image *im
                                        : &none;
     record->topic_id = topic->id;
     record->leader_epoch = topic->partitions[index]->leader_epoch;
-    if (tier->sequence != record->sequence)
+    /* A new log's ledger follows its leader's high watermark, which may begin below what the former
+     * leader has uploaded. A record is judged once the ledger has all of that. */
+    if (tier->sequence != record->sequence &&
+        (log->first_epoch < 0 || log->ledger.end >= record->end))
         take_record(w, log, tier);
 }
 
