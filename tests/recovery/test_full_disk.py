@@ -240,6 +240,8 @@ def test_admin_command_moves_on_from_a_node_without_space_for_metadata(bench, re
         stuck.kill()
         stuck.start()
         wait_until("its start has freed what it can", lambda: stuck.read_log().count("event=started") == 2)
+    # A controller whose followers return at once would keep its term.
+    wait_until("the node is not the controller", lambda: not stuck.read_log().rpartition("event=role role=")[2].startswith("leader"))
 
     def is_stuck():
         """A new term needs a new block. The node may have freed one in the meantime."""
