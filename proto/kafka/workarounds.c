@@ -149,7 +149,7 @@ static const struct kw_workaround_row rows[KW_WORKAROUND_COUNT] = {
             .client = KW_CLIENT_FRANZ_GO,
             .affected = "franz-go 1.22",
             .symptom = "It keeps its closed connections to a broker that restarts. When that "
-                       "broker leads again, a consumer fails on them and pauses for 1.3 s.",
+                       "broker leads again, a consumer fails on them and pauses.",
             .remedy = "Metadata for named topics omits a stopping broker that leads none of their "
                       "partitions, so the client drops those connections.",
             .test = "tests/unit/node/test_stop.c:stop__hides_the_broker_from_franz_go",
