@@ -211,7 +211,10 @@ static int step_run(struct kb_job *job, struct kb_fs *fs)
 
 static void step_failed(struct node_cleaner *c, int error)
 {
-    kb_log_warn("cleaner", "event=compaction_failed dir=%s error=%s", c->dir, kb_err_name(error));
+    /* A replica that leaves the broker, or is truncated, takes its files away from the step. */
+    if (error != -KB_ENOENT || may_continue(c, node_cleaner_partition(c)))
+        kb_log_warn("cleaner", "event=compaction_failed dir=%s error=%s", c->dir,
+                    kb_err_name(error));
     if (error == -KB_ECORRUPT && c->result.damaged_from >= 0)
         node_upkeep_corrupt(node_cleaner_partition(c), c->generation, c->result.damaged_from);
     end_after_job(c, kb_err_text(error));

@@ -163,6 +163,62 @@ START_TEST(compaction__of_a_log_that_was_set_aside_is_dropped)
 }
 END_TEST
 
+static void count_failures(void *arg, enum kb_log_level level, const char *component,
+                           const char *text)
+{
+    *(int *)arg += strstr(text, "event=compaction_failed") != NULL;
+}
+
+static void read_deleted(void *arg, const void *response)
+{
+    const struct kw_delete_topics_response *r = response;
+    ck_assert_int_eq(r->responses[0].error_code, KW_NONE);
+}
+
+static bool is_in_a_step(struct scenario *s)
+{
+    struct node *n = sim_cluster_node(s->cluster, 0);
+    return node_partition_upkeep(node_partition_find_named(n, KW_STR("orders"), 0))->retention_held;
+}
+
+/* Returns the number of failures that are logged after a step has missed a segment. A simulated job
+ * makes all its file calls at its start, so the segment is removed before that. */
+static int miss_a_segment(bool topic_is_deleted)
+{
+    struct scenario s;
+    struct kw_str name = KW_STR("orders");
+    int failures = 0;
+    scenario_start_nodes(&s, 715, 1);
+    struct node *n = sim_cluster_node(s.cluster, 0);
+    struct sim_disk *disk = sim_host_disk(sim_cluster_host(s.cluster, 0));
+    n->config.cleaner_enable = false;
+    scenario_set_config(&s, "orders", "segment.ms", "1");
+    scenario_set_config(&s, "orders", "cleanup.policy", "compact");
+    fill(&s, "orders");
+    scenario_run_for(&s, 2000);
+    ck_assert_int_eq(sim_disk_remove(disk, "/data/orders-0/00000000000000000001.log"), 0);
+    sim_disk_settings(disk)->read_us_min = sim_disk_settings(disk)->read_us_max = 1000000;
+    n->config.cleaner_enable = true;
+    kb_log_set_sink(count_failures, &failures, KB_LOG_WARN);
+    scenario_until(&s, is_in_a_step, 30000, "a compaction");
+    if (topic_is_deleted)
+        ck_assert(
+            scenario_call(&s, 1, KW_API_DELETE_TOPICS,
+                          &(struct kw_delete_topics_request){
+                              .topic_names = &name, .topic_names_count = 1, .timeout_ms = 10000},
+                          read_deleted, NULL));
+    scenario_run_for(&s, 10000);
+    scenario_end(&s);
+    return failures;
+}
+
+START_TEST(compaction__that_misses_a_segment_fails_only_if_the_replica_stays)
+{
+    ck_assert_int_gt(miss_a_segment(false), 0);
+    ck_assert_int_eq(miss_a_segment(true), 0);
+}
+END_TEST
+
 /* A pass takes some segments of a log. With small ones the next check would always come too late.
  */
 START_TEST(retention__goes_on_until_all_that_is_old_is_gone)
@@ -484,6 +540,7 @@ UNIT_MAIN("node_cleaner", savepoint__that_keeps_failing_is_a_notice_until_it_suc
           retention__goes_on_until_all_that_is_old_is_gone,
           retention__forgets_a_clock_that_was_wrong_at_the_start,
           compaction__of_a_log_that_was_set_aside_is_dropped,
+          compaction__that_misses_a_segment_fails_only_if_the_replica_stays,
           compaction__goes_on_while_logs_are_due, compaction__that_fails_holds_up_no_other_log,
           compaction__after_a_start_with_a_clock_that_is_behind_keeps_tombstones,
           compaction__of_more_keys_than_the_map_holds_completes,
