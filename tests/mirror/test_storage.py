@@ -68,7 +68,8 @@ def test_a_copy_is_tiered_like_its_source(new_tiered):
 @pytest.mark.parametrize(("nodes", "layout"), [(1, "combined-plaintext"), pytest.param(3, "separate-mtls", marks=pytest.mark.long)])
 def test_the_history_is_larger_than_the_disk(bench, new_cluster, new_tiered, tmp_path, nodes, layout):
     """Only the last broker has a small disk. Of three, it follows the others in some partitions."""
-    # A follower still stores two fetches of 4 MiB from each paused leader. They must fit into the 11 % that copies leave free.
+    # A follower still stores two fetches of 4 MiB for each partition whose leader has paused.
+    # They must fit into the 11 % that copies leave free.
     disk_mb, batches = (64, 300) if nodes == 1 else (256, 1200)
 
     def settings(node):

@@ -155,7 +155,13 @@ static void check_manifest(struct sim_tier_watch *w, struct sim_tier_log *log,
               ", and its manifest has %" PRId64 "-%" PRId64,
               log->partition, old->start, old->end, tier->start_offset, tier->end_offset,
               total.start_offset, total.end_offset);
-    sim_tier_check_objects(t->checks, SIM_CHECK_P45, t->bucket, log, &objects, log->verified_end);
+    /* A new log's ledger follows its leader's high watermark, which may begin below what the former
+     * leader has uploaded. Those objects are then compared at the next record. */
+    if (log->first_epoch < 0 || log->ledger.end >= old->end || tier->end_offset > old->end) {
+        sim_tier_check_objects(t->checks, SIM_CHECK_P45, t->bucket, log, &objects,
+                               log->verified_end);
+        log->verified_end = tier->end_offset;
+    }
     tier_manifest_release(&objects);
 }
 
@@ -175,9 +181,10 @@ static void take_record(struct sim_tier_watch *w, struct sim_tier_log *log,
               log->partition, start);
     if (tier->manifest != NULL)
         check_manifest(w, log, record, tier);
+    else
+        log->verified_end = tier->end_offset;
     (void)snprintf(record->manifest, sizeof(record->manifest), "%s",
                    tier->manifest != NULL ? tier->manifest : "");
-    log->verified_end = tier->end_offset;
     record->sequence = tier->sequence;
     record->start = tier->start_offset;
     record->end = tier->end_offset;
@@ -205,10 +212,7 @@ static void take_partition(struct sim_tier_watch *w, const struct meta_image *im
                                        : &none;
     record->topic_id = topic->id;
     record->leader_epoch = topic->partitions[index]->leader_epoch;
-    /* A new log's ledger follows its leader's high watermark, which may begin below what the former
-     * leader has uploaded. A record is judged once the ledger has all of that. */
-    if (tier->sequence != record->sequence &&
-        (log->first_epoch < 0 || log->ledger.end >= record->end))
+    if (tier->sequence != record->sequence)
         take_record(w, log, tier);
 }
 
