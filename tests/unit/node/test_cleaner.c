@@ -202,11 +202,11 @@ static int miss_a_segment(bool topic_is_deleted)
     kb_log_set_sink(count_failures, &failures, KB_LOG_WARN);
     scenario_until(&s, is_in_a_step, 30000, "a compaction");
     if (topic_is_deleted)
-        ck_assert(
-            scenario_call(&s, 1, KW_API_DELETE_TOPICS,
-                          &(struct kw_delete_topics_request){
-                              .topic_names = &name, .topic_names_count = 1, .timeout_ms = 10000},
-                          read_deleted, NULL));
+        ck_assert(scenario_call(&s, 1, KW_API_DELETE_TOPICS,
+                                &(struct kw_delete_topics_request){.topic_names = &name,
+                                                                   .topic_names_count = 1,
+                                                                   .timeout_ms = 10000},
+                                read_deleted, NULL));
     scenario_run_for(&s, 10000);
     scenario_end(&s);
     return failures;
