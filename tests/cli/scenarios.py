@@ -10,7 +10,7 @@ from pathlib import Path
 from applications import Transactions
 from claims import free_ports
 from load import wait_until
-from proxy import Proxy, Session
+from request_proxy import Proxy, Session
 
 NO_CLUSTER = "reads and writes only files"
 EXEMPT = dict.fromkeys(["format", "version", "man", "help", "profile create", "profile ls", "profile use", "profile rm", "dir replace",

@@ -10,7 +10,7 @@ import pytest
 from bench import Bench
 from load import wait_until
 from programs import KVORUM, kvorum
-from proxy import KINDS, Session
+from request_proxy import KINDS, Session
 from scenarios import EXEMPT, SCENARIOS, Site
 from terminal import Terminal
 
