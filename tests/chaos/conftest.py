@@ -15,7 +15,6 @@ def pytest_addoption(parser):
     add = parser.addoption
     add("--times", type=int, help="rounds instead of the row's own number")
     add("--soak", type=float, metavar="HOURS", help="row 54 for so long (20 minutes with --all)")
-    add("--old", metavar="COMMIT", default="bee7e3a", help="row 53: the other build is of this commit")
     add("--librdkafka", choices=("debian", "newest"), help="of the load (the newest in row 54 and at the end of row 5, else Debian's)")
 
 

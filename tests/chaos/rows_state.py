@@ -4,13 +4,13 @@ import os
 import random
 import shutil
 import subprocess
-import tempfile
 import threading
 import time
 
 import faults_crash
 import faults_input
 import faults_memory
+import releases
 from rows_disk import rolling_stage, segments_of
 from stage import QUICK_CLIENT, Rows, disk, expect, wait_until, wire
 
@@ -206,34 +206,9 @@ def last_one(bench, times):
     return "%s; %s" % ("; ".join(told), stage.verdict())
 
 
-def build_of(bench, commit):
-    """The broker as it was at a commit: (binary, directory to remove)."""
-    root = subprocess.run(["git", "rev-parse", "--show-toplevel"], stdout=subprocess.PIPE, text=True, check=True).stdout.strip()
-    place = tempfile.mkdtemp(prefix="kvorum-old-")
-    bench.others.append(Directory(place))
-    source = os.path.join(place, "source")
-    os.mkdir(source)
-    archive = subprocess.Popen(["git", "-C", root, "archive", commit], stdout=subprocess.PIPE)
-    subprocess.run(["tar", "-x", "-C", source], stdin=archive.stdout, check=True)
-    expect(archive.wait() == 0, "no commit %s", commit)
-    build = os.path.join(place, "build")
-    for command in (["meson", "setup", build, source, "-Dtests=false"], ["ninja", "-C", build, "broker/kvorum"]):
-        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
-        expect(done.returncode == 0, "%s: %s", " ".join(command), done.stdout[-500:])
-    return os.path.join(build, "broker", "kvorum")
-
-
-class Directory:
-    def __init__(self, path):
-        self.path = path
-
-    def remove(self):
-        shutil.rmtree(self.path, ignore_errors=True)
-
-
 @row(53, "old and new build mixed, upgraded, rolled back once, upgraded")
 def upgrade(bench, times):
-    old = build_of(bench, bench.old_commit)
+    old = releases.binary_of(releases.PREVIOUS)
     new = bench.binary
     bench.binary = old
     stage = bench.stage(start=False)
@@ -250,7 +225,7 @@ def upgrade(bench, times):
         victim = stage.pick()
         stage.restart(victim)
         stage.load.wait_full(90)
-    return "commit %s: upgraded node by node, back, and again, a kill -9 in each; %s" % (bench.old_commit, stage.verdict())
+    return "release %s: upgraded node by node, back, and again, a kill -9 in each; %s" % (releases.PREVIOUS, stage.verdict())
 
 
 # ---- all of it

@@ -59,7 +59,6 @@ class ChaosBench(Bench):
         self.groups = GROUPS
         self.shim_library = self.tool("../chaos/libshim.so")
         self.long = option.long
-        self.old_commit = option.old
         self.hours = option.soak or (SOAK_HOURS if option.all else None)
         self.settings_used = []  # of each load
         self.library = None  # a librdkafka instead of Debian's
