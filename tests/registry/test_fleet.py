@@ -96,6 +96,7 @@ def test_equal_requests_that_fail_all_get_their_error(registry):
             assert set(pool.map(lambda _, p=path: registry.error("POST", p, incompatible), range(30))) == {code}
 
 
+@pytest.mark.alone  # beside other tests, the 600 guessers starve a query process until its login times out
 @pytest.mark.layouts(["separate-mtls"])
 def test_wrong_passwords_leave_room_for_others(new_registry):
     """Each refusal takes so long that the queue of 512 places fills."""
@@ -111,10 +112,11 @@ def test_wrong_passwords_leave_room_for_others(new_registry):
         guessers = [pool.submit(guess, number) for number in range(600)]
         try:
             wait_until("a full queue", lambda: {401, 503} <= set(refusals))
-            statuses = [r.request("GET", path, user=user).status for user in ("app", "admin") for path in (f"/schemas/ids/{schema_id}", "/subjects")]
+            responses = [r.request("GET", path, user=user) for user in ("app", "admin") for path in (f"/schemas/ids/{schema_id}", "/subjects")]
         finally:
             stop.set()
-    assert statuses == [200] * 4 and set(refusals) == {401, 503} and not any(guesser.exception() for guesser in guessers)
+    assert [response.status for response in responses] == [200] * 4, [response.text for response in responses]
+    assert set(refusals) == {401, 503} and not any(guesser.exception() for guesser in guessers)
 
 
 @pytest.mark.layouts(["separate-mtls"])
