@@ -266,6 +266,12 @@ void node_replicate_forget(struct node_partition *p)
 
 void node_replicate_link_closed(struct node *n, struct node_link *l)
 {
+    const struct session *s = l->fetch_session;
+    /* Polls do not name an idle partition, so only the link knows how recently it was followed. */
+    for (const struct follow *f = s != NULL ? s->follows : NULL; f != NULL; f = f->hh.next) {
+        if (f->partition != NULL && f->partition->state == NODE_PARTITION_OPEN)
+            rep_follower_link_closed(f->partition->rep, &f->fetch, l->polled_ms);
+    }
     node_replicate_link_free(l);
     if (!node_links_stopped(n)) /* the next one says so anew, or else it is over */
         take_disk_state(n, l, false);

@@ -296,6 +296,30 @@ static uint64_t silent_ms(struct node_partition *p, struct node *follower)
 }
 
 /* Polls go on for other partitions; for one it has let go they are no word in its epoch. */
+START_TEST(poll__still_counts_for_an_idle_partition_after_its_link_has_closed)
+{
+    struct scenario s;
+    struct node *follower = NULL;
+    scenario_start(&s, 34);
+    struct node_partition *p = led_orders(&s, &follower);
+    uint32_t index = (uint32_t)scenario_leader(&s) - 1;
+    struct node *leader = sim_cluster_node(s.cluster, index);
+    scenario_run_for(&s, (uint64_t)4 * SIM_SHORT_SESSION_MS);
+    scenario_isolate(&s, index, true);
+    for (int32_t id = 1; id <= 3; id++) {
+        if (id != node_id(leader))
+            kb_conn_close(node_peer_find(leader, id)->accepted[NODE_DATA]->conn);
+    }
+    scenario_run_for(&s, 100);
+    ck_assert_ptr_null(node_peer_find(leader, node_id(follower))->accepted[NODE_DATA]);
+    struct rep *rep = node_partition_inspect(p).rep;
+    ck_assert_int_eq(rep_check_append(rep, -1, node_now(leader)), REP_APPEND_OK);
+    scenario_run_for(&s, SIM_SHORT_SESSION_MS);
+    ck_assert_int_ne(rep_check_append(rep, -1, node_now(leader)), REP_APPEND_OK);
+    scenario_end(&s);
+}
+END_TEST
+
 START_TEST(poll__of_who_follows_no_more_is_no_sign)
 {
     struct scenario s;
@@ -687,5 +711,6 @@ UNIT_MAIN("node_links", size__with_a_flipped_bit_ends_the_link,
           poll__judged_late_takes_back_nothing, ping__on_a_data_link_is_answered,
           leader__that_was_replaced_sends_nothing_of_its_term, addresses__of_all_change_at_once,
           hello__for_another_node_takes_no_links_place,
+          poll__still_counts_for_an_idle_partition_after_its_link_has_closed,
           error__repeated_by_each_append_delays_no_retry,
           data_link__closed_at_once_is_dialled_with_backoff)
