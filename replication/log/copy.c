@@ -262,7 +262,7 @@ static int write_run(struct kb_job *job, struct kb_fs *fs)
         r = kb_fs_open(fs, path, f->created ? KB_FS_WRITE : KB_FS_WRITE | KB_FS_CREATE, &fd);
     if (r == 0 && c->piece_bytes > 0)
         r = kb_fs_pwrite(fs, fd, c->piece, c->piece_bytes, f->copied_bytes);
-    if (r == 0 && !KB_MUTANT("copy-not-synced"))
+    if (r == 0 && !KB_MUTANT("moved-copy-not-synced"))
         r = kb_fs_sync(fs, fd);
     if (r == 0)
         r = read_back(c, fs, fd, f->copied_bytes);

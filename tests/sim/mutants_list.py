@@ -36,7 +36,8 @@ mutant("trim-forgets-producers", "P11", "the trimmed segment has no producer sna
 
 # ---- the memory of clients
 mutant("flow-buffers-all-records", "P54", "local records stay in memory however many clients do not read")
-mutant("flow-grants-without-room", "P54", "tiered records are read although the response memory is full")
+mutant("flow-grants-without-room", "P54", "tiered records are read although the response memory is full",
+       "flow", "few seeds have so many consumers that their smallest responses exceed the memory")
 mutant("flow-wakes-nobody", "P54", "a fetch that waits for memory is not woken")
 mutant("flow-keeps-stalled-consumers", "P54", "stalled consumers keep their memory for 10 s while others wait")
 mutant("flow-ignores-progress", "P54", "a slow consumer counts as stalled",
@@ -51,7 +52,8 @@ mutant("defaults-ignore-own-file", "P16", "a replica deletes by the cluster's de
 mutant("defaults-upgrade-drops-files", "P16", "an upgrade from below level 12 deletes what only a broker's file kept",
        "metadata_deletion", "simulated clusters are never below the floor")
 mutant("defaults-follow-one-edit", "P16", "one edited file shortens the cluster's default")
-mutant("defaults-follow-remaining-nodes", "P16", "removing a node shortens the cluster's default")
+mutant("defaults-follow-remaining-nodes", "P16", "removing a node shortens the cluster's default",
+       "metadata_deletion", "no seed removes a voter, or starts one with a shorter file than the default")
 mutant("defaults-follow-longest-file", "", "a node that joins lengthens the cluster's default")
 mutant("defaults-never-shorten", "", "equal, edited files do not shorten the cluster's default")
 mutant("defaults-count-other-nodes", "", "one broker's longer file stops retention on the others")
@@ -93,7 +95,7 @@ mutant("stale-metadata-log-adopted", "R1", "a copy of the metadata log from an e
 mutant("origin-crc-ignored", "P39", "the file origin is believed without its checksum", "node_roster", "no seed changes that file")
 mutant("late-directory-assignment", "P39", "a delayed request assigns a copy that has become stale",
        "metadata_directories", "few seeds delay a request beyond a failed move")
-mutant("copy-not-synced", "P4", "a replica moves to a copy that is not durable")
+mutant("moved-copy-not-synced", "P4", "a replica moves to a copy that is not durable")
 mutant("copy-ignores-truncation", "P2", "a copy keeps what its log has truncated", "node_move",
        "few seeds truncate a log while it is copied")
 mutant("failed-directory-keeps-serving", "P40", "the replicas of a failed directory go on")
@@ -170,7 +172,8 @@ mutant("retention-before-election", "P27", "retention applies recovered settings
 mutant("elect-out-of-replicas", "R16", "leaders are elected among all replicas")
 mutant("elect-unclean", "R16 P1", "nobody eligible lives: anybody is elected, though nobody asked for it")
 mutant("unclean-asks-nobody", "P25", "an unclean election compares the registration reports instead of asking the replicas")
-mutant("unclean-waits-for-nobody", "P25", "an unclean election takes the first replica that responds")
+mutant("unclean-waits-for-nobody", "P25", "an unclean election takes the first replica that responds",
+       "metadata_survey", "few seeds have two live candidates of which the better one responds later")
 mutant("unclean-ignores-epochs", "P25", "an unclean election takes the longest log, although another has later records")
 mutant("unclean-ignores-log-ends", "P25", "an unclean election takes the first of the logs with the same last epoch")
 mutant("empty-epoch-wins", "P25", "a replica reports an epoch in which it led but wrote nothing",
