@@ -65,6 +65,9 @@ def test_dumps():
     noticed("batches that overlap", dump.judge_segment, path, BATCH % (10, 19, 10, "none", "true") * 2)
     noticed("a segment that begins before the last ended", dump.judge_segment, path, good, 15)
     noticed("index mismatches", dump.complain, "Mismatches in :/a/b.index\n  Index offset: 1, log offset: 2\n")
+    emptied = "Found timestamp mismatch in :/a/b.timeindex\n  Index timestamp: 7, log timestamp: -1\n"
+    dump.complain(emptied)
+    noticed("a wrong timestamp after an emptied batch", dump.complain, emptied + "  Index timestamp: 9, log timestamp: 8\n")
     noticed("a gap", dump.complain, "Non-consecutive offsets in /a/b.log\n  11 is followed by 13\n")
     dump.complain("Non-consecutive offsets in /a/b.log\n  -1 is followed by 10\n")
     noticed("a gap after the first offset", dump.complain,

@@ -24,10 +24,12 @@ def dump(files, *arguments):
 
 # Kafka 4.4's tool compares a file's first offset with -1 when it prints records.
 FIRST_OFFSET = re.compile(r"^Non-consecutive offsets in \S+\n\s+-1 is followed by \d+\n(?![ \t])", re.M)
+# The tool takes a batch's timestamp from its records. A batch that compaction has emptied has it only in its header, also in Kafka.
+EMPTIED_BATCHES = re.compile(r"^Found timestamp mismatch in :\S+\n(?:  Index timestamp: \d+, log timestamp: -1\n)+(?![ \t])", re.M)
 
 
 def complain(out):
-    out = FIRST_OFFSET.sub("", out + "\n")
+    out = EMPTIED_BATCHES.sub("", FIRST_OFFSET.sub("", out + "\n"))
     for line in out.split("\n"):
         if line.startswith(("|", "baseOffset", "Dumping")) and "isvalid: false" not in line:
             continue  # records, batches and file names, whose text may hold anything
