@@ -499,12 +499,12 @@ void rep_follower_durable(struct rep *r, const struct rep_fetch *report, uint64_
     rep_fx_end(r, now_ms, fx);
 }
 
-void rep_follower_link_closed(struct rep *r, const struct rep_fetch *fetch, uint64_t heard_ms)
+void rep_follower_last_poll(struct rep *r, const struct rep_fetch *fetch, uint64_t polled_ms)
 {
     struct rep_peer *p = rep_peer_find(r, fetch->follower);
 
     if (judge_sender(r, fetch, p) == REP_FETCH_OK && fetch->link == p->link && p->checked >= 0)
-        p->heard_ms = later(p->heard_ms, heard_ms);
+        p->heard_ms = later(p->heard_ms, polled_ms);
 }
 
 bool rep_may_stream(const struct rep *r, const struct rep_fetch *fetch, int64_t end_offset)

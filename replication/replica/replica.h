@@ -349,9 +349,10 @@ enum rep_fetch_result rep_follower_again(const struct rep *r, const struct rep_f
  * epoch were checked or streamed; silently dropped if stale. */
 void rep_follower_durable(struct rep *r, const struct rep_fetch *report, uint64_t now_ms,
                           struct rep_effects *fx);
-/* The link of this request has closed, and had its last frame at heard_ms. The follower stays heard
- * as of then, although link_heard_ms no longer says so (3.6). Ignored if the request is stale. */
-void rep_follower_link_closed(struct rep *r, const struct rep_fetch *fetch, uint64_t heard_ms);
+/* The link of this request no longer repeats it, and last did so at polled_ms. The follower stays
+ * heard as of then, although link_heard_ms no longer says so (3.6). Ignored if the request is
+ * stale. */
+void rep_follower_last_poll(struct rep *r, const struct rep_fetch *fetch, uint64_t polled_ms);
 /* Whether the records from fetch->offset up to end_offset may be streamed (2.13). */
 bool rep_may_stream(const struct rep *r, const struct rep_fetch *fetch, int64_t end_offset);
 /* Only after rep_may_stream agreed. The follower's reports now count up to end_offset. */

@@ -52,6 +52,14 @@ static struct follow *follow_new(struct session *s, const struct kb_uuid *topic_
     return f;
 }
 
+/* Polls do not name an idle partition, so only the link knows how recently it was followed. Call
+ * this before the link stops following it in that epoch. */
+static void keep_last_poll(const struct follow *f)
+{
+    if (f->partition != NULL && f->partition->state == NODE_PARTITION_OPEN)
+        rep_follower_last_poll(f->partition->rep, &f->fetch, f->session->link->polled_ms);
+}
+
 static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
 {
     struct node *n = s->link->node;
@@ -60,6 +68,8 @@ static void take_partition(struct session *s, const Kvorum__FetchPartition *q)
         return;
     memcpy(topic_id.bytes, q->topic_id.data, 16);
     struct follow *f = follow_of(s, &topic_id, q->partition);
+    if (f != NULL && (q->forget || q->leader_epoch != f->fetch.leader_epoch))
+        keep_last_poll(f);
     if (q->forget) {
         if (f != NULL)
             node_follow_free(f);
@@ -267,11 +277,8 @@ void node_replicate_forget(struct node_partition *p)
 void node_replicate_link_closed(struct node *n, struct node_link *l)
 {
     const struct session *s = l->fetch_session;
-    /* Polls do not name an idle partition, so only the link knows how recently it was followed. */
-    for (const struct follow *f = s != NULL ? s->follows : NULL; f != NULL; f = f->hh.next) {
-        if (f->partition != NULL && f->partition->state == NODE_PARTITION_OPEN)
-            rep_follower_link_closed(f->partition->rep, &f->fetch, l->polled_ms);
-    }
+    for (const struct follow *f = s != NULL ? s->follows : NULL; f != NULL; f = f->hh.next)
+        keep_last_poll(f);
     node_replicate_link_free(l);
     if (!node_links_stopped(n)) /* the next one says so anew, or else it is over */
         take_disk_state(n, l, false);

@@ -295,7 +295,6 @@ static uint64_t silent_ms(struct node_partition *p, struct node *follower)
     return UINT64_MAX;
 }
 
-/* Polls go on for other partitions; for one it has let go they are no word in its epoch. */
 START_TEST(poll__still_counts_for_an_idle_partition_after_its_link_has_closed)
 {
     struct scenario s;
@@ -315,11 +314,12 @@ START_TEST(poll__still_counts_for_an_idle_partition_after_its_link_has_closed)
     struct rep *rep = node_partition_inspect(p).rep;
     ck_assert_int_eq(rep_check_append(rep, -1, node_now(leader)), REP_APPEND_OK);
     scenario_run_for(&s, SIM_SHORT_SESSION_MS);
-    ck_assert_int_ne(rep_check_append(rep, -1, node_now(leader)), REP_APPEND_OK);
+    ck_assert_uint_gt(silent_ms(p, follower), SIM_SHORT_SESSION_MS);
     scenario_end(&s);
 }
 END_TEST
 
+/* Polls go on for other partitions; for one it has let go, only the earlier ones count. */
 START_TEST(poll__of_who_follows_no_more_is_no_sign)
 {
     struct scenario s;
@@ -348,6 +348,7 @@ START_TEST(poll__of_who_follows_no_more_is_no_sign)
     scenario_run_for(&s, 1200);
     ck_assert_uint_eq(node_replicate_polled_ms(p, node_id(follower)), 0);
     ck_assert_uint_ge(silent_ms(p, follower), 1200);
+    ck_assert_uint_le(silent_ms(p, follower), 1200 + NODE_FETCH_WAIT_MS + 100);
     scenario_end(&s);
 }
 END_TEST

@@ -515,6 +515,25 @@ START_TEST(append__acks_all_needs_members_that_are_heard)
 }
 END_TEST
 
+START_TEST(last_poll__counts_only_where_the_epoch_was_checked)
+{ /* 3.6 */
+    lead(0);
+    struct rep_fetch f = request(2, 10, 3);
+    rep_follower_last_poll(t.rep, &f, 5000);
+    ck_assert_uint_eq(peer(1).heard_ms, 1000);
+    at(2, 10, 1001);
+    f.link = 2;
+    rep_follower_last_poll(t.rep, &f, 5000);
+    f.link = 1;
+    f.leader_epoch = 4;
+    rep_follower_last_poll(t.rep, &f, 5000);
+    ck_assert_uint_eq(peer(1).heard_ms, 1001);
+    f.leader_epoch = 5;
+    rep_follower_last_poll(t.rep, &f, 5000);
+    ck_assert_uint_eq(peer(1).heard_ms, 5000);
+}
+END_TEST
+
 START_TEST(append__acknowledged_by_hw_or_own_disk)
 { /* 3.5, P9, P22 */
     lead(10);
@@ -669,6 +688,7 @@ UNIT_MAIN("replica leader", cut_off__a_request_judged_late_is_no_younger,
           follower_with_higher_hw__proves_nothing_after_an_unclean_election,
           follower_with_higher_hw__outside_the_isr_does_not_outweigh_its_members,
           append__acks_all_needs_the_minimum, append__acks_all_needs_members_that_are_heard,
+          last_poll__counts_only_where_the_epoch_was_checked,
           append__acknowledged_by_hw_or_own_disk, cut_off__needs_silence_of_controller_and_members,
           cut_off__ends_what_is_parked_once, cut_off__never_without_other_members,
           delete__waits_for_the_whole_isr, purge__never_overtakes_a_follower)
