@@ -60,7 +60,7 @@ struct rep_view {
     /* When this process last resumed from a pause, in which it could hear nobody (3.6, 3.7). 0 or
      * NULL: never. */
     uint64_t (*resumed_ms)(void *arg, uint64_t now_ms);
-    /* Last frame of a follower's data link numbered link; 0 = none or link closed. A frame of a
+    /* Last poll on a follower's data link numbered link; 0 = none or link closed. A poll on a
      * link on which this partition's epoch was checked counts as in-epoch (3.6, 3.7). May be NULL:
      * only rep_follower_* calls count. */
     uint64_t (*link_heard_ms)(void *arg, int32_t follower, uint64_t link);

@@ -315,6 +315,7 @@ START_TEST(poll__still_counts_for_an_idle_partition_after_its_link_has_closed)
     ck_assert_int_eq(rep_check_append(rep, -1, node_now(leader)), REP_APPEND_OK);
     scenario_run_for(&s, SIM_SHORT_SESSION_MS);
     ck_assert_uint_gt(silent_ms(p, follower), SIM_SHORT_SESSION_MS);
+    ck_assert_int_ne(rep_check_append(rep, -1, node_now(leader)), REP_APPEND_OK);
     scenario_end(&s);
 }
 END_TEST
@@ -492,6 +493,38 @@ static void deliver_on(struct node_link *l, Kvorum__PeerMessage *m)
         .link = l, .peer = node_peer_find(l->node, l->peer_id), .m = m, .request_id = 1 << 30};
     node_message_dispatch(l->node, &msg);
 }
+
+/* The follower has replayed a new epoch of the same leader first. Only its earlier polls count. */
+START_TEST(poll__still_counts_after_the_follower_has_named_a_newer_epoch)
+{
+    struct scenario s;
+    struct node *follower = NULL;
+    scenario_start(&s, 34);
+    struct node_partition *p = led_orders(&s, &follower);
+    int32_t id = node_id(follower);
+    scenario_run_for(&s, (uint64_t)4 * SIM_SHORT_SESSION_MS);
+    for (uint64_t polled_ms = data_link_of(p, id)->polled_ms;
+         data_link_of(p, id)->polled_ms == polled_ms;)
+        scenario_run_for(&s, 1);
+    scenario_run_for(&s, 100);
+    ck_assert_uint_eq(silent_ms(p, follower), 100);
+    Kvorum__PeerMessage m = KVORUM__PEER_MESSAGE__INIT;
+    Kvorum__FetchRequest q = KVORUM__FETCH_REQUEST__INIT;
+    Kvorum__FetchPartition newer = KVORUM__FETCH_PARTITION__INIT;
+    Kvorum__FetchPartition *list = &newer;
+    m.body_case = KVORUM__PEER_MESSAGE__BODY_FETCH_REQUEST;
+    m.fetch_request = &q;
+    q.partitions = &list;
+    q.n_partitions = 1;
+    newer.has_topic_id = newer.has_partition = newer.has_leader_epoch = 1;
+    newer.topic_id = kc_uuid_field(node_partition_topic_id(p));
+    newer.leader_epoch = node_partition_leader_epoch(p) + 1;
+    deliver_on(data_link_of(p, id), &m);
+    ck_assert_uint_eq(node_replicate_polled_ms(p, id), 0);
+    ck_assert_uint_eq(silent_ms(p, follower), 100);
+    scenario_end(&s);
+}
+END_TEST
 
 /* What a follower says of a partition in which nothing happens: where it stands by an image that is
  * about to change, and, right behind it, that it has the newer one. */
@@ -713,5 +746,6 @@ UNIT_MAIN("node_links", size__with_a_flipped_bit_ends_the_link,
           leader__that_was_replaced_sends_nothing_of_its_term, addresses__of_all_change_at_once,
           hello__for_another_node_takes_no_links_place,
           poll__still_counts_for_an_idle_partition_after_its_link_has_closed,
+          poll__still_counts_after_the_follower_has_named_a_newer_epoch,
           error__repeated_by_each_append_delays_no_retry,
           data_link__closed_at_once_is_dialled_with_backoff)

@@ -527,10 +527,18 @@ START_TEST(last_poll__counts_only_where_the_epoch_was_checked)
     f.link = 1;
     f.leader_epoch = 4;
     rep_follower_last_poll(t.rep, &f, 5000);
-    ck_assert_uint_eq(peer(1).heard_ms, 1001);
     f.leader_epoch = 5;
+    f.broker_epoch--;
+    rep_follower_last_poll(t.rep, &f, 5000);
+    ck_assert_uint_eq(peer(1).heard_ms, 1001);
+    f.broker_epoch++;
     rep_follower_last_poll(t.rep, &f, 5000);
     ck_assert_uint_eq(peer(1).heard_ms, 5000);
+    /* The same link, after its position was refused. */
+    ck_assert_int_eq(at(2, 12, 5001), REP_FETCH_DIVERGING);
+    uint64_t heard_ms = peer(1).heard_ms;
+    rep_follower_last_poll(t.rep, &f, 6000);
+    ck_assert_uint_eq(peer(1).heard_ms, heard_ms);
 }
 END_TEST
 
