@@ -72,7 +72,9 @@ def run(command, name, limit_s=None):
         return subprocess.run(command, capture_output=True, text=True, env=environ, cwd=BUILD, timeout=limit_s, check=False,
                               errors="replace", preexec_fn=limit_cpu if limit_s is not None else None)
     except subprocess.TimeoutExpired:
-        return subprocess.CompletedProcess(command, 124, "it does not end", "")
+        # A test that spins ends at TEST_CPU_S. This one may only have lacked the CPU, so it has detected no mutant.
+        print(f"{command[0]} has not ended after {limit_s} s with {name or 'no mutant'}; run it again on a quiet machine", flush=True)
+        return subprocess.CompletedProcess(command, 0 if name else 124, "the test does not end", "")
 
 
 def by_seeds(name, seeds):

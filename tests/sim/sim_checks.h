@@ -3,6 +3,7 @@
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <string.h>
 
 /* The promises a run is judged by, each with the number of times it was looked at. Names are those
  * of tests/evidence.md; a run that never looked at one has not shown it. */
@@ -179,8 +180,9 @@ struct sim_checks {
     void *on_election_arg;
     struct sim_check check[SIM_CHECK_MAX_];
     bool unclean_asked; /* somebody asks for unclean elections by name */
-    /* The offsets of some partition that an operator has last given up (sim_repair_accept_tails).
-     */
+    /* The offsets that an operator has last given up (sim_repair_accept_tails), and their log's
+     * directory, such as "/data/orders-3". */
+    char given_up_dir[128];
     int64_t given_up_from, given_up_to;
     /* The operator is asking for an unclean election in every partition that has no leader. */
     bool electing_all;
@@ -189,9 +191,10 @@ struct sim_checks {
     void *arg;
 };
 
-static inline bool sim_is_given_up(const struct sim_checks *c, int64_t offset)
+static inline bool sim_is_given_up(const struct sim_checks *c, const char *dir, int64_t offset)
 {
-    return c->given_up_from <= offset && offset < c->given_up_to;
+    return c->given_up_from <= offset && offset < c->given_up_to &&
+           strcmp(dir, c->given_up_dir) == 0;
 }
 
 const char *sim_check_name(enum sim_check_id id);

@@ -34,6 +34,7 @@ struct key {
 
 struct sim_compact_check {
     struct sim_checks *checks;
+    const char *dir;
     int64_t delete_retention_ms;
     struct original *originals;
     size_t count, capacity;
@@ -48,11 +49,12 @@ struct sim_compact_check {
     struct sim_compact_counts counts;
 };
 
-struct sim_compact_check *sim_compact_check_new(struct sim_checks *checks,
+struct sim_compact_check *sim_compact_check_new(struct sim_checks *checks, const char *dir,
                                                 int64_t delete_retention_ms)
 {
     struct sim_compact_check *c = kb_new(struct sim_compact_check);
     c->checks = checks;
+    c->dir = dir;
     c->delete_retention_ms = delete_retention_ms;
     return c;
 }
@@ -276,7 +278,7 @@ void sim_compact_check_end(struct sim_compact_check *c, int64_t now_ms)
     for (size_t o = 0; o < c->count && (int64_t)o < c->bound; o++) {
         if (!c->originals[o].known)
             continue;
-        if (!sim_is_given_up(c->checks, (int64_t)o))
+        if (!sim_is_given_up(c->checks, c->dir, (int64_t)o))
             newest[c->originals[o].key] = (int64_t)o;
         below++;
         tombstones += c->originals[o].tombstone;

@@ -13,7 +13,8 @@ struct sim_compact_check;
 #define SIM_COMPACT_NODES_MAX 8
 #define SIM_COMPACT_READER SIM_COMPACT_NODES_MAX /* a client instead of a node */
 
-struct sim_compact_check *sim_compact_check_new(struct sim_checks *checks,
+/* dir is the log's directory. It and checks are borrowed. */
+struct sim_compact_check *sim_compact_check_new(struct sim_checks *checks, const char *dir,
                                                 int64_t delete_retention_ms);
 /* NULL accepted; returns NULL. */
 struct sim_compact_check *sim_compact_check_free(struct sim_compact_check *c);

@@ -307,7 +307,7 @@ struct sim_keyed *sim_keyed_new(const struct sim_keyed_options *options)
                    (unsigned long long)kb_prng_range(&prng, 500, 1500));
     uint64_t delete_ms = kb_prng_range(&prng, 1500, 3000);
     (void)snprintf(k->delete_ms, sizeof(k->delete_ms), "%llu", (unsigned long long)delete_ms);
-    k->check = sim_compact_check_new(options->checks, (int64_t)delete_ms);
+    k->check = sim_compact_check_new(options->checks, DIR, (int64_t)delete_ms);
     k->history = sim_history_new(options->checks, 1);
     k->env = sim_world_add_env(options->world, "keyed");
     k->admin = sim_client_new(sim_env_kb(k->env), &k->options.client);

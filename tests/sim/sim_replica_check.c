@@ -113,6 +113,14 @@ static uint32_t first_holder(const struct sim_replica_check *c, uint32_t partiti
     return n;
 }
 
+static const char *dir_of(struct sim_replica_check *c, uint32_t partition)
+{
+    char *dir = c->dirs[partition];
+    if (dir[0] == '\0')
+        c->options.dir_of(c->options.arg, partition, dir);
+    return dir;
+}
+
 /* P2 over replicas: remember what each (epoch, offset) held when it was first seen anywhere. */
 static void know(struct sim_replica_check *c, uint32_t node, uint32_t partition,
                  const struct sim_log_batch *b)
@@ -131,19 +139,11 @@ static void know(struct sim_replica_check *c, uint32_t node, uint32_t partition,
         (void)kb_map_put(&c->known, key, k);
         return;
     }
-    if (b->record_count == 0 && sim_is_given_up(c->options.checks, b->first))
+    if (b->record_count == 0 && sim_is_given_up(c->options.checks, dir_of(c, partition), b->first))
         k->crc = b->crc;
     sim_check(c->options.checks, SIM_CHECK_P2, k->crc == b->crc || is_compacted(c, partition),
               "partition %u epoch %d offset %lld: node %u holds other bytes than node %u",
               partition, b->epoch, (long long)b->first, node + 1, k->node + 1);
-}
-
-static const char *dir_of(struct sim_replica_check *c, uint32_t partition)
-{
-    char *dir = c->dirs[partition];
-    if (dir[0] == '\0')
-        c->options.dir_of(c->options.arg, partition, dir);
-    return dir;
 }
 
 static struct sim_disk *disk_of(struct sim_replica_check *c, uint32_t node, uint32_t partition)

@@ -1,5 +1,7 @@
 #include "tests/sim/recovery/sim_repair_probe.h"
 
+#include <stdio.h>
+
 #include "broker/node/upkeep/repair.h"
 #include "broker/node/upkeep/repair_command.h"
 #include "proto/base/assert.h"
@@ -136,12 +138,15 @@ void sim_repair_accept_tails(struct sim_repair_accept *a, struct sim_cluster *cl
             continue;
         struct node_partition *p = node_partition_first(sim_cluster_node(cluster, i));
         for (; p != NULL && !sim_repair_accept_is_running(a); p = node_partition_next(p)) {
-            if (blocks_followers(p))
-                accept_first(a, cluster, i, p);
+            if (!blocks_followers(p))
+                continue;
+            accept_first(a, cluster, i, p);
+            (void)snprintf(checks->given_up_dir, sizeof(checks->given_up_dir), "/data/%s",
+                           node_partition_name(p));
+            checks->given_up_from = a->loss.from;
+            checks->given_up_to = a->loss.to;
         }
     }
-    checks->given_up_from = a->loss.from;
-    checks->given_up_to = a->loss.to;
 }
 
 bool sim_repair_accept_is_running(const struct sim_repair_accept *a)

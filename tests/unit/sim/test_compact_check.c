@@ -1,6 +1,8 @@
 /* A compacted partition: each promise broken once, which the checker must name alone. */
 #include "tests/sim/sim_compact_check.h"
 
+#include <stdio.h>
+
 #include "tests/unit/sim/expect.h"
 
 #define RETENTION_MS INT64_C(1000)
@@ -14,7 +16,7 @@ struct fixture {
 static void setup(struct fixture *f)
 {
     memset(f, 0, sizeof(*f));
-    f->c = sim_compact_check_new(&f->checks, RETENTION_MS);
+    f->c = sim_compact_check_new(&f->checks, "/data/keys-0", RETENTION_MS);
     f->now_ms = 100000;
 }
 
@@ -94,6 +96,22 @@ START_TEST(compaction__that_drops_a_last_value_is_named)
     sim_compact_check_acked(f.c, &acked, f.now_ms);
     look(&f, 0, 1, (struct record[]){{0}});
     expect(&f, SIM_CHECK_P17);
+}
+END_TEST
+
+START_TEST(value__that_an_operator_gave_up_may_go_only_from_that_log)
+{
+    for (int partition = 0; partition < 2; partition++) {
+        struct fixture f;
+        setup(&f);
+        (void)snprintf(f.checks.given_up_dir, sizeof(f.checks.given_up_dir), "/data/keys-%d",
+                       partition);
+        f.checks.given_up_from = 4;
+        f.checks.given_up_to = 5;
+        look(&f, 0, 5, whole);
+        look(&f, 0, 5, (struct record[]){{2, "a", "2", 0}, {3, "b", NULL, 0}, {0}});
+        expect(&f, partition == 0 ? -1 : SIM_CHECK_P17);
+    }
 }
 END_TEST
 
@@ -216,6 +234,7 @@ END_TEST
 
 UNIT_MAIN("sim_compact_check", compaction__that_keeps_what_it_must_is_accepted,
           compaction__that_drops_a_last_value_is_named,
+          value__that_an_operator_gave_up_may_go_only_from_that_log,
           compaction__for_what_is_not_committed_is_named,
           compaction__that_brings_something_back_is_named,
           compaction__that_changes_offsets_or_bytes_is_named,
