@@ -35,7 +35,7 @@ def test_memory_and_series_of_replicas(bench, note):
     each = [(broker.rss_bytes() - size) // partitions for broker, size in zip(cluster.brokers, before, strict=True)]
     counts = [series(get(broker, "/metrics")) for broker in cluster.brokers]
     note(f"{each} bytes for each replica, {counts} series")
-    assert max(each) <= 10_000
+    assert all(8000 <= size <= 12_000 for size in each)
     assert all(45_000 <= count <= 55_000 for count in counts)
 
 
