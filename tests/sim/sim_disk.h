@@ -115,6 +115,8 @@ int sim_disk_flip_bit(struct sim_disk *d, const char *path, uint64_t position, u
  * this header go on showing the byte as it was written: what checkers read is what should be there.
  */
 int sim_disk_rot_bit(struct sim_disk *d, const char *path, uint64_t position, unsigned bit);
+/* If a batch that is corrupt on `from` is copied to d, its flips remain flips there. */
+void sim_disk_learn_batches(struct sim_disk *d, const struct sim_disk *from);
 /* Somebody has read all of the file: the bits that have turned in it are in memory. */
 void sim_disk_read_ahead(struct sim_disk *d, const char *path);
 /* A bad sector: reads that touch the page of this byte fail with -KB_EIO, until it is written

@@ -24,6 +24,7 @@ struct sim_dir_op {
 struct sim_corrupt_batch {
     uint8_t *written, *read;
     size_t size;
+    bool is_learned; /* from another disk of the host */
 };
 
 struct sim_disk {
@@ -80,7 +81,7 @@ void sim_journal_synced(struct sim_disk *d, const char *path, const struct sim_i
 /* sim_disk_rot.c. A bit has flipped at this position of a segment. */
 void sim_disk_remember_batch(struct sim_disk *d, const struct sim_inode *i, uint64_t position);
 /* These bytes were just written. A corrupt batch that ends in them keeps its flips as flips. */
-void sim_disk_recognize_batches(const struct sim_disk *d, struct sim_inode *i, uint64_t position,
+void sim_disk_recognize_batches(struct sim_disk *d, struct sim_inode *i, uint64_t position,
                                 uint64_t size);
 void sim_disk_forget_batches(struct sim_disk *d);
 

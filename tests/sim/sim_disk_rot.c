@@ -1,5 +1,6 @@
-/* A repair rewrites a segment and copies its other corrupt batches as they are. The images must go
- * on showing those as they were first written, so the disk recognizes them in what is written. */
+/* A repair rewrites a segment and copies its other corrupt batches as they are, and so does a move
+ * between directories. The images must go on showing those as they were first written, so the disk
+ * recognizes them in what is written. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,7 +31,22 @@ void sim_disk_remember_batch(struct sim_disk *d, const struct sim_inode *i, uint
     }
 }
 
-void sim_disk_recognize_batches(const struct sim_disk *d, struct sim_inode *i, uint64_t position,
+void sim_disk_learn_batches(struct sim_disk *d, const struct sim_disk *from)
+{
+    for (size_t n = 0; n < from->corrupt_count; n++) {
+        const struct sim_corrupt_batch *b = &from->corrupt[n];
+        if (b->is_learned)
+            continue;
+        kb_array_reserve(d->corrupt, d->corrupt_count, d->corrupt_capacity);
+        d->corrupt[d->corrupt_count++] =
+            (struct sim_corrupt_batch){.written = kb_memdup(b->written, b->size),
+                                       .read = kb_memdup(b->read, b->size),
+                                       .size = b->size,
+                                       .is_learned = true};
+    }
+}
+
+void sim_disk_recognize_batches(struct sim_disk *d, struct sim_inode *i, uint64_t position,
                                 uint64_t size)
 {
     for (size_t n = 0; n < d->corrupt_count && size > 0; n++) {
@@ -41,6 +57,7 @@ void sim_disk_recognize_batches(const struct sim_disk *d, struct sim_inode *i, u
             continue;
         uint64_t at = (uint64_t)(found - i->now.data);
         sim_inode_put(i, b->written, b->size, at);
+        d->rotten += b->is_learned;
         for (size_t k = 0; k < b->size; k++) {
             if (b->read[k] != b->written[k])
                 sim_inode_rot_add(i, at + k, b->read[k] ^ b->written[k]);

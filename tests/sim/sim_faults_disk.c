@@ -227,6 +227,11 @@ static void turn_bit(struct episode *e)
         has_flipped_format(disk_of(e), dir, path) ||
         sim_disk_rot_bit(disk_of(e), path, position, bit) < 0)
         return;
+    struct sim_host *host = sim_episode_host(e, e->node);
+    for (uint32_t d = 0; d < sim_host_disks(host); d++) {
+        if (sim_host_disk_at(host, d) != disk_of(e))
+            sim_disk_learn_batches(sim_host_disk_at(host, d), disk_of(e));
+    }
     if (strstr(path, ".snapshot") != NULL)
         sim_cluster_snapshot_damaged(f->cluster, dir);
     sim_world_note(f->world, "bit turned in %s of node %u at %llu of %llu", path, e->node + 1,
