@@ -124,7 +124,7 @@ void sim_disk_read_ahead(struct sim_disk *d, const char *path);
 int sim_disk_spoil(struct sim_disk *d, const char *path, uint64_t position);
 /* A bit has flipped in a batch of this producer that begins below this offset, in any log. */
 bool sim_disk_corrupted_producer(const struct sim_disk *d, int64_t producer_id, int64_t below);
-/* How many bits have turned at rest. */
+/* How many bits have turned at rest, plus the corrupt batches that were copied from other disks. */
 uint64_t sim_disk_rotten(const struct sim_disk *d);
 int sim_disk_remove(struct sim_disk *d, const char *path); /* a file */
 /* The files of a directory, as a process sees them, go to another disk, with the bits that have
